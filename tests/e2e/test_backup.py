@@ -12,9 +12,9 @@ from e2e.plugin import plugin
 from e2e.release import Release
 from forebay.pb.outfeed.v1.outfeed_pb2 import OUTCOME_ACCEPTED, OUTCOME_DUPLICATE
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
+from support.backup.cluster_data import ARTICLES, MESSAGES, manifests, offer
 from support.common.eventually import eventually
 from support.kube.operator_namespace import outfeed_with_spill, resource
-from support.outfeed.corpus import synthetic
 from support.store.calls import numbered, publish, take
 
 pytestmark = pytest.mark.long("repeats on a cluster what integration tests cover")
@@ -22,18 +22,6 @@ pytestmark = pytest.mark.long("repeats on a cluster what integration tests cover
 SOURCE = "forebay-e2e-backup"
 RESTORED = "forebay-e2e-restored"
 NAMESPACES = [SOURCE, RESTORED]
-MESSAGES = [body * (1 + number % 2 * 1000) for number, body in enumerate(numbered(200))]
-ARTICLES = [article.content for article in synthetic(200, 2000)]
-VOLUME = {"size": "1GiB"}
-
-
-def manifests(store: str = "main", mirrors: int = 0, **peer: object) -> list[Body]:
-    return [
-        resource("Store", store, storage=VOLUME, mirrors=mirrors),
-        resource("StoreQueue", "orders", storeRef={"name": store}),
-        *outfeed_with_spill(),
-        resource("Peerfeed", "west", outfeedRef={"name": "hub"}, reconnect={"initial": "1s", "maximum": "1s"}, **peer),
-    ]
 
 
 @pytest.fixture(scope="module")
@@ -58,11 +46,6 @@ def target(release: Release, cluster: Cluster, tmp_path: Path) -> ClusterNamespa
     namespace = ClusterNamespace(cluster, RESTORED, tmp_path)
     namespace.apply(*outfeed_with_spill("sink", listeners={"nntp": {"port": 7120}}))
     return namespace
-
-
-async def offer(namespace: ClusterNamespace) -> set[int]:
-    async with namespace.outfeed("hub") as client:
-        return {verdict.outcome async for verdict in client.offer(ARTICLES)}
 
 
 async def start_and_check(target: ClusterNamespace, store: str, mirrors: int) -> None:

@@ -10,9 +10,9 @@ from e2e.mirrored_store import compare_replicas
 from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
 from e2e.s3_pod import BUCKET, s3_pod
-from e2e.test_backup import ARTICLES, MESSAGES, manifests, offer
 from forebay.pb.outfeed.v1.outfeed_pb2 import OUTCOME_ACCEPTED, OUTCOME_DUPLICATE
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
+from support.backup.cluster_data import ARTICLES, MESSAGES, manifests, offer
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.kube.operator_namespace import resource

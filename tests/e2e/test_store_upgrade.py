@@ -8,7 +8,6 @@ from pathlib import Path
 
 import pytest
 
-from compat.fixtures import releases_since
 from e2e.archives import RUN_SECONDS, evict_run, reader_pod, table_rows, until_archiving
 from e2e.cluster import Body, Cluster, until
 from e2e.conftest import TEST_TIMEOUT_SECONDS
@@ -30,8 +29,9 @@ from e2e.release import SPARK_IMAGE, Release, installed
 from e2e.store_client import StoreClient, client_in
 from forebay.pb.store.v1.store_pb2 import DeleteQueueRequest
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.releases import COMMITS, LAST_RELEASE, releases_since
 from support.kube.apiserver import install_crds
-from support.kube.helm_chart import FOURTH_RELEASE, LAST_RELEASE, chart_of
+from support.kube.helm_chart import chart_of
 from support.kube.operator_namespace import resource
 from support.store.calls import queues
 
@@ -41,7 +41,7 @@ SERVICE = f"{NAME}-store.{BROKER}.svc"
 TABLE = "/lake/audit"
 ADDRESSES = ["orders", "jobs", "readings"]
 """Those to which the gRPC, AMQP and MQTT clients publish."""
-OLDER_RELEASES = releases_since(FOURTH_RELEASE)[:-1]
+OLDER_RELEASES = [COMMITS[version] for version in releases_since("0.4.0")[:-1]]
 """`make test-upgrades` also builds the Spark images of these."""
 RECENT = 5
 """The number of copies of jobs that a policy leaves in the queue `recent`. It moves the others to `older`."""
@@ -87,7 +87,9 @@ def team_manifests() -> list[Body]:
     ]
 
 
-@pytest.fixture(params=[LAST_RELEASE, *(pytest.param(each, marks=pytest.mark.extended) for each in OLDER_RELEASES)])
+@pytest.fixture(
+    params=[COMMITS[LAST_RELEASE], *(pytest.param(each, marks=pytest.mark.extended) for each in OLDER_RELEASES)]
+)
 def old(cluster: Cluster, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Release]:
     try:
         install_crds(cluster.kubeconfig, chart_of(request.param, tmp_path) / "files" / "crds")

@@ -26,7 +26,7 @@ from e2e.mirrored_store import (
 from e2e.namespace import ClusterNamespace
 from e2e.release import Release, installed
 from e2e.store_client import client_in
-from support.kube.helm_chart import FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE
+from support.common.releases import COMMITS
 from support.store.calls import numbered
 
 pytestmark = pytest.mark.extended
@@ -43,7 +43,7 @@ def namespace(old: Release, tmp_path: Path) -> ClusterNamespace:
     return ClusterNamespace(old.cluster, old.namespaces[0], tmp_path)
 
 
-@pytest.mark.parametrize("commit", [FIRST_RELEASE])
+@pytest.mark.parametrize("commit", [COMMITS["0.1.0"]])
 async def test_upgrade_keeps_the_messages_and_ends_with_the_primary(old: Release, namespace: ClusterNamespace):
     namespace.apply(*manifests(mirrors=2))
     namespace.until_ready()
@@ -60,7 +60,7 @@ async def test_upgrade_keeps_the_messages_and_ends_with_the_primary(old: Release
     await compare_replicas(namespace)
 
 
-@pytest.mark.parametrize("commit", [SECOND_RELEASE])
+@pytest.mark.parametrize("commit", [COMMITS["0.2.0"]])
 async def test_upgrade_under_the_traffic_of_an_old_client_loses_no_message(old: Release, namespace: ClusterNamespace):
     namespace.apply(*manifests(mirrors=1), client_pod(old, pause=0.2))
     namespace.until_ready()
@@ -81,7 +81,7 @@ async def test_upgrade_under_the_traffic_of_an_old_client_loses_no_message(old: 
     await compare_replicas(namespace)
 
 
-@pytest.mark.parametrize("commit", [THIRD_RELEASE])
+@pytest.mark.parametrize("commit", [COMMITS["0.3.0"]])
 async def test_upgrade_publishes_no_will_and_keeps_shared_subscriptions(old: Release, namespace: ClusterNamespace):
     namespace.apply(*manifests(mirrors=2, listeners={"mqtt": {}}), *load_manifests(), client_pod(old))
     install_libraries(namespace)

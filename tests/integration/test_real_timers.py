@@ -18,21 +18,21 @@ from forebay.console.source import Endpoint
 from forebay.pb.store.v1.store_pb2 import PublishRequest
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.grpc.limits import keepalive_options
-from integration.backup import test_stream as backups
 from integration.cli.command import BackgroundCommand
-from integration.conduit.test_node import URI, locator_of, numbered, settings
-from integration.console import test_server as consoles
 from integration.spill.conftest import connect
+from support.backup import stalled_stream
+from support.common import console_server
 from support.common.commands import start_command
 from support.common.console import console_session
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
+from support.conduit.loopback_nodes import URI, locator_of, numbered, settings
 from support.peers.valkey import run_valkey
 
 pytestmark = pytest.mark.long("waits for real timers")
 
-store, channel, stalled = backups.store, backups.channel, backups.stalled
-source, url = consoles.source, consoles.url
+store, channel, stalled = stalled_stream.store, stalled_stream.channel, stalled_stream.stalled
+source, url = console_server.source, console_server.url
 
 HANGING_STOP = "import time; from forebay.runtime import Host; Host.stop = lambda _: time.sleep(1000)"
 
@@ -42,7 +42,7 @@ async def test_backup_is_aborted_after_60_seconds_without_a_read(store, stalled)
     await eventually(lambda: not (store.data / RETAINED).exists())
     assert 50 < monotonic() - began < 75
     with pytest.raises(AioRpcError, match="did not read"):
-        await backups.read_remaining(call)
+        await stalled_stream.read_remaining(call)
 
 
 async def test_store_accepts_a_ping_every_ten_seconds(store):

@@ -8,8 +8,6 @@ import pytest
 
 from forebay.client.sync import SyncStore
 from forebay.testing import TemporaryStore
-from integration.backup.test_s3_access import LOCATION, FakeCloud
-from integration.runtime.test_tracing import collector
 from package.executors import install_executor
 from package.imports import missing_libraries
 from package.shell import LONG_TIMEOUT, PROGRAMS, TIMEOUT, project, warnings_in
@@ -21,6 +19,8 @@ from support.conduit.zenoh_program import NO_SCOUTING, program
 from support.kube.apiserver import ApiServer, missing_prerequisites
 from support.kube.client import KubeClient
 from support.kube.operator_namespace import IMAGE, store_manifest
+from support.peers.fake_aws import LOCATION, FakeCloud
+from support.peers.otlp_collector import collector
 from support.peers.s3_proxy import serving
 from support.spark.jvm import write_python_wrapper
 

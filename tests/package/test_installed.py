@@ -10,10 +10,10 @@ import aiohttp
 import pytest
 
 from forebay.runtime.grpc.accepts import SUPPORTED_RELEASES
-from integration.backup.test_s3_access import KEYS, LOCATION, FakeCloud
 from integration.store_mqtt.clients import Paho
 from package.imports import missing_libraries
 from package.shell import ASYNCIO, LONG_TIMEOUT, PYTEST, Shell
+from support.peers.fake_aws import KEYS, LOCATION, FakeCloud
 from support.peers.s3_proxy import serving
 
 pytestmark = pytest.mark.timeout(1800)

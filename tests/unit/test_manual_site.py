@@ -92,9 +92,15 @@ def test_python_api_has_signatures_on_a_git_host_and_directives_on_the_site():
     path = "reference/python-api/store.md"
     on_git_host = (DOCS / path).read_text()
     on_site = on_page_markdown(on_git_host, page=SimpleNamespace(file=SimpleNamespace(src_uri=path)))
-    assert "async publish(address, body, *, " in on_git_host
+    assert "    async publish(address: str, body: Body, *, " in on_git_host
     assert ":::" not in on_git_host
     assert "\n::: forebay.client.Store\n" in on_site
+
+
+def test_python_api_on_a_git_host_has_the_types_and_first_sentence_of_a_blocking_method():
+    page = (DOCS / "reference/python-api/announcer.md").read_text()
+    assert "\n    swarms() -> Iterator[pb.Swarm]\n        Iterate over all swarms.\n" in page
+    assert "\n    enable(forwarder: str) -> pb.Forwarder\n        Enable a disabled or suspended forwarder.\n" in page
 
 
 def test_python_api_omits_the_members_that_are_not_pinned():
@@ -103,6 +109,7 @@ class Thread:
     def send(self): """Send a message to an internal thread."""
     def push(self): """Accept a message. Internal."""
     def join(self): """Internal: use `send`."""
+    def stop(self): """Stop the thread.\\n\\nInternal."""
 '''
     options = SETTINGS["plugins"][-1]["mkdocstrings"]["handlers"]["python"]["options"]
     extensions = griffe.load_extensions(*(str(CHECKOUT / path) for path in options["extensions"]))

@@ -10,8 +10,8 @@ from forebay.backup.errors import LocationError
 from forebay.backup.repository import BackupRepository, Reservation
 from forebay.runtime.config.document import ConfigDocument, encode
 from forebay.runtime.object_storage.transfer import MIN_PART_BYTES
-from integration.backup.test_object_storage import of_day, upload
-from integration.backup.test_round_trip import take_all
+from support.backup.archives import of_day, upload
+from support.backup.round_trip import take_all
 from support.common.commands import run_command
 from support.store.server import IDENTITY
 

@@ -4,25 +4,23 @@ import asyncio
 import random
 import shutil
 from datetime import timedelta
-from io import BytesIO
 
 import pytest
 
 from forebay.backup.errors import ArchiveError, BackupError, LocationError
-from forebay.backup.reader import ArchiveReader
 from forebay.backup.repository import BackupRepository, Reservation
 from forebay.cli.backup.bootstrap import restore_stored
 from forebay.runtime.config.document import ConfigDocument, encode
 from forebay.runtime.object_storage.errors import StorageError
 from forebay.runtime.object_storage.transfer import MIN_PART_BYTES
-from integration.backup.test_round_trip import take_all
+from support.backup.archives import of_day, upload
+from support.backup.round_trip import take_all
 from support.common.commands import run_command
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.peers import seaweedfs
 from support.peers.s3_proxy import Request, send, serving
 from support.store.server import IDENTITY
-from unit.backup.test_restore import INFO, archive
 
 pytestmark = pytest.mark.external
 
@@ -43,17 +41,6 @@ def s3(tmp_path_factory):
 def repository(s3, tmp_path):
     """A location in the bucket that the server starts with."""
     return BackupRepository(f"s3a://readiness/{tmp_path.name}/", s3.environment)
-
-
-def of_day(day, content=b"message", origin="first"):
-    return archive([("file", content)], created=INFO.created + timedelta(day), origin=origin)
-
-
-def upload(repository, data, reservation=None):
-    info = ArchiveReader(BytesIO(data)).info
-    transfer = repository.begin(info, reservation)
-    transfer.write(data)
-    return repository.commit(info, transfer)
 
 
 def put(s3, repository, name, data=b"other"):

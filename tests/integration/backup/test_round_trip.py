@@ -9,8 +9,8 @@ import pytest
 
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
-from forebay.client.backup import BackupClient
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
+from support.backup.round_trip import clone, take_all
 from support.common.commands import run_command
 from support.common.direct import insecure_channel
 from support.common.environment import FOREBAY
@@ -26,26 +26,6 @@ pytestmark = pytest.mark.slow
 
 async def forebay(*words, stdin=b""):
     return await run_command(["forebay", *words], {}, stdin)
-
-
-async def clone(source, target):
-    """Back up one server, and restore into the data directory of another."""
-    parts = []
-
-    async def receive(response):
-        parts.append(response.data)
-
-    async with BackupClient.connect(source.address) as client:
-        await client.backup(receive)
-    restore(ArchiveReader(BytesIO(b"".join(parts))), target.data)
-
-
-async def take_all(server, queue):
-    bodies = []
-    async with insecure_channel(server.address) as channel:
-        while batch := await take(channel, queue, 100):
-            bodies += batch
-    return bodies
 
 
 @pytest.mark.parametrize("index", ["memory", "disk"])

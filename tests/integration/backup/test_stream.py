@@ -2,8 +2,6 @@
 
 import threading
 import time
-from contextlib import closing
-from dataclasses import replace
 from io import BytesIO
 from unittest.mock import Mock
 
@@ -21,70 +19,18 @@ from forebay.cli.backup.save import back_up
 from forebay.cli.errors import CliError
 from forebay.cli.options import Output
 from forebay.msgstore import RealDisk
-from forebay.pb.backup.v1.backup_pb2 import BackupRequest
-from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
 from forebay.runtime import PermissionDeniedError
 from forebay.runtime.grpc import heartbeats
+from support.backup import stalled_stream
+from support.backup.stalled_stream import LARGE, read_remaining, start_backup
 from support.common.certificate_authority import CertificateAuthority
-from support.common.direct import insecure_channel
 from support.common.eventually import eventually
-from support.common.harness import InProcessHarness
 from support.store.calls import publish
-from support.store.server import StoreServer
 
 pytestmark = pytest.mark.slow
 
-LARGE = 24 << 20
-"""More than the buffers between a server and a client hold."""
-
-
-class LocalStore(InProcessHarness, StoreServer):
-    tls = None
-
-    def _settings(self):
-        settings = super()._settings()
-        return replace(settings, grpc=replace(settings.grpc, tls=self.tls))
-
-
-@pytest.fixture
-async def store(tmp_path):
-    store = LocalStore(tmp_path)
-    store.queue("orders")
-    yield store
-    await store.close()
-
-
-@pytest.fixture
-async def channel(store):
-    await store.start()
-    async with insecure_channel(store.address, [("grpc.http2.bdp_probe", 0)]) as channel:
-        yield channel
-
-
-def start_backup(channel):
-    return BackupServiceStub(channel).Backup(BackupRequest())
-
-
-async def read_remaining(call):
-    parts = []
-    while response := await call.read():
-        parts.append(response.data)
-    return b"".join(parts)
-
-
-@pytest.fixture
-async def stalled(store, channel):
-    """A backup whose client has stopped reading, and which retains a deleted file; with the bytes read so far."""
-    disk = RealDisk(store.data)
-    with closing(disk.create("large")) as file:
-        file.truncate(LARGE)
-    call = start_backup(channel)
-    first = await call.read()
-    assert first.estimated_bytes > LARGE
-    disk.unlink("large")
-    assert disk.names(RETAINED)
-    return call, first.data
+store, channel, stalled = stalled_stream.store, stalled_stream.channel, stalled_stream.stalled
 
 
 async def test_slow_backup_client_does_not_block_publishers_and_gets_a_snapshot(channel, stalled):

@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 from base64 import b64decode
 from functools import partial
@@ -13,27 +12,15 @@ import yaml
 from compat.released_code import older_release
 from forebay_operator.permissions import Scope
 from integration.chart.samples import each_sample_long_except, rendered
-from integration.chart.test_roles import permissions, used
 from support.common.eventually import eventually
-from support.common.yaml_text import load_yaml
+from support.common.releases import FIRST_RELEASE, LAST_RELEASE
 from support.kube.access import OLDEST_PROGRAMS, as_stream
 from support.kube.apiserver import CRDS
+from support.kube.chart_crds import charts_with_one_crd, has_current_schema, without_crds
 from support.kube.client import KubeClient
-from support.kube.helm_chart import (
-    CHART,
-    FIRST_RELEASE,
-    LAST_RELEASE,
-    SIXTH_RELEASE,
-    THIRD_RELEASE,
-    HelmError,
-    chart_of,
-    chart_without_schemas,
-    helm,
-    of_kind,
-    only,
-    render,
-)
+from support.kube.helm_chart import CHART, HelmError, chart_of, helm, of_kind, only, render
 from support.kube.operator_namespace import resource
+from support.kube.roles import permissions, used
 
 pytestmark = pytest.mark.slow
 
@@ -69,11 +56,6 @@ def release(apiserver, namespace):
 
     yield run_on_release
     run("uninstall", "it", "--namespace", namespace, "--ignore-not-found")
-
-
-def without_crds():
-    """Return Helm's arguments for the rest of the chart."""
-    return chart_without_schemas(), "--set=crds.enabled=false"
 
 
 def dry_run(apiserver, bodies):
@@ -144,7 +126,7 @@ def test_upgrade_from_0_3_0_stops_while_amqp_queues_may_hold_transient_messages(
             "patch", "storequeue", name, "-n", namespace, "--subresource=status", "--type=merge", "-p", patch
         )
 
-    release("install", chart_of(THIRD_RELEASE, tmp_path), "--set=crds.enabled=false")
+    release("install", chart_of("0.3.0", tmp_path), "--set=crds.enabled=false")
     apiserver.admin.apply(resource("Store", "broker", listeners={"amqp": {}}), namespace=namespace)
     apiserver.admin.apply(resource("Store", "plain"), namespace=namespace)
     add_queue("orders", "broker", 7)
@@ -216,15 +198,6 @@ def test_crds_applied_with_kubectl_are_used_while_they_match_the_chart(apiserver
     assert "REVISION: 2" in release("upgrade", CHART)
 
 
-def charts_with_one_crd(name, commit, directory):
-    """Return the chart of a commit and the current one, without the other CRDs. Each would take time."""
-    charts = chart_of(commit, directory), shutil.copytree(CHART, directory / "new")
-    for path in directory.glob("**/files/crds/*.yaml"):
-        if path.stem != name:
-            path.unlink()
-    return charts
-
-
 def test_resource_of_the_last_release_outlasts_upgrade_rollback_and_uninstall(apiserver, namespace, release, tmp_path):
     def image():
         deployment = apiserver.admin.get("deployment", "it-forebay", "-n", namespace)
@@ -249,7 +222,7 @@ def test_resource_of_the_last_release_outlasts_upgrade_rollback_and_uninstall(ap
 async def test_rollback_erases_newer_fields_until_the_manifests_are_applied_again(
     apiserver, namespace, release, tmp_path
 ):
-    old, new = charts_with_one_crd("compactions.forebay.dev", SIXTH_RELEASE, tmp_path)
+    old, new = charts_with_one_crd("compactions.forebay.dev", "0.6.0", tmp_path)
     target = {"kind": "Spill", "name": "main"}
     manifest = json.dumps(resource("Compaction", "pack", job="compact-spill", targetRef=target, keepMessageIds=True))
     kubectl = partial(apiserver.admin.kubectl, "-n", namespace)
@@ -336,12 +309,6 @@ def test_default_installation_creates_all_crds_and_leaves_room_in_helms_record(a
     assert all(has_current_schema(apiserver, name) for name in names)
     record = apiserver.admin.get("secret", "sh.helm.release.v1.it.v1", "-n", namespace)
     assert len(b64decode(record["data"]["release"])) < MAX_RELEASE_BYTES
-
-
-def has_current_schema(apiserver, name):
-    [current] = load_yaml((CRDS / f"{name}.yaml").read_text())["spec"]["versions"]
-    [served] = apiserver.admin.get("crd", name)["spec"]["versions"]
-    return served["schema"] == current["schema"]
 
 
 async def test_installed_operator_has_only_the_permissions_that_it_uses(apiserver, namespace, release):

@@ -6,10 +6,11 @@ from functools import partial
 
 import pytest
 
-from integration.chart.test_apiserver import charts_with_one_crd, has_current_schema
 from support.common.environment import CACHE, CHECKOUT
 from support.common.prerequisites import missing
-from support.kube.helm_chart import LAST_RELEASE, helm
+from support.common.releases import LAST_RELEASE
+from support.kube.chart_crds import charts_with_one_crd, has_current_schema
+from support.kube.helm_chart import helm
 
 pytestmark = pytest.mark.slow
 

@@ -3,41 +3,14 @@
 import pytest
 
 from forebay_operator.kube.kinds import RESOURCES
-from forebay_operator.permissions import PERMISSIONS, Scope
+from forebay_operator.permissions import Scope
 from integration.chart.samples import SAMPLES, each_sample, rendered
 from support.kube.helm_chart import of_kind, render
+from support.kube.roles import is_driver_role, is_user_role, permissions, roles, used
 
 pytestmark = pytest.mark.slow
 
-ROLES = ("Role", "ClusterRole")
 WIDE = {"clusterWide", "allNamespaces"}
-
-
-def is_driver_role(role):
-    """Return whether a Role is for Compaction drivers."""
-    return role["metadata"]["name"].endswith(":spark")
-
-
-def is_user_role(role):
-    return role["metadata"]["name"].endswith((":view", ":edit", ":compactions"))
-
-
-def roles(bodies):
-    """Return the operator's roles."""
-    return [
-        body for kind in ROLES for body in of_kind(bodies, kind) if not (is_driver_role(body) or is_user_role(body))
-    ]
-
-
-def permissions(role):
-    """Group, resource and verb of all that a role allows."""
-    return {
-        (group, resource, verb)
-        for rule in role["rules"]
-        for group in rule["apiGroups"]
-        for resource in rule["resources"]
-        for verb in rule["verbs"]
-    }
 
 
 def in_namespace(bodies, namespace):
@@ -45,11 +18,6 @@ def in_namespace(bodies, namespace):
     return set().union(
         *(permissions(role) for role in roles(bodies) if role["metadata"].get("namespace") in (None, namespace))
     )
-
-
-def used(*scopes):
-    """Return the permissions that the operator's code uses."""
-    return {(each.group, each.resource, verb) for each in PERMISSIONS if each.scope in scopes for verb in each.verbs}
 
 
 @pytest.mark.parametrize("is_wide", [False, True])

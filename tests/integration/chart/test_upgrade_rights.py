@@ -5,14 +5,13 @@ from functools import partial
 import pytest
 
 from compat.released_code import older_release
-from integration.chart.test_apiserver import without_crds
-from integration.chart.test_roles import permissions, roles
+from support.kube.chart_crds import without_crds
 from support.kube.helm_chart import HelmError, chart_of, helm
+from support.kube.roles import permissions, roles
 
 pytestmark = pytest.mark.slow
 
-WITHOUT_PARTS, WITH_PARTS = "fe767f64", "7d82d7c8"
-"""The commits of versions 0.5.0 and 0.6.0."""
+WITHOUT_PARTS, WITH_PARTS = "0.5.0", "0.6.0"
 VALUES = "--set=crds.enabled=false,userRoles=true"
 BOTH = {"applyWarnings", "watchSecrets"}
 RBAC = "rbac.authorization.k8s.io"

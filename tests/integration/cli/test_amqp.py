@@ -3,38 +3,23 @@
 import asyncio
 import json
 import sys
-from contextlib import asynccontextmanager
 
 import pika
 import pytest
-import yaml
 
 from forebay.client import Store
 from forebay.console.source import Ref
 from forebay.console.urls import item_url
 from integration.cli.command import forebay
-from integration.console.installation import Installation
 from support.common.console import console_session
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
-from support.common.ports import free_port
 from support.common.processes import Running
+from support.common.served_directory import serving
 
 pytestmark = pytest.mark.slow
 
 EXPORT = CHECKOUT / "tests" / "data" / "rabbitmq" / "definitions-4.2.json"
-
-
-@asynccontextmanager
-async def serving(directory):
-    """Serve a directory's manifests on free ports."""
-    site = Installation(directory)
-    site.manifests = [each for file in directory.glob("*.yaml") for each in yaml.safe_load_all(file.read_text())]
-    [listeners] = [each["spec"]["listeners"] for each in site.manifests if each["kind"] == "Store"]
-    site.ports["main"] = {name: free_port() for name in ("grpc", "health", *listeners)}
-    listeners.update({name: {"port": port} for name, port in site.ports["main"].items()})
-    async with site.up("--console", f"127.0.0.1:{free_port()}"):
-        yield site
 
 
 async def test_example_runs_its_script_and_celery_task(tmp_path):

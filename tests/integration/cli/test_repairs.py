@@ -8,8 +8,8 @@ from yarl import URL
 
 from forebay.client import Store
 from integration.cli.command import forebay
-from integration.cli.test_amqp import serving
 from support.common.console import console_session
+from support.common.served_directory import serving
 from support.peers.mqtt_client import connect_mqtt
 
 pytestmark = pytest.mark.slow

@@ -22,7 +22,6 @@ from forebay.client.conduitservice import ConduitClient, attachment_stream
 from forebay.client.outfeed import offer_stream
 from forebay.client.router import Process, stream
 from forebay.client.settings import ConsumeSettings, PublishSettings
-from forebay.client.store import consumer as store_consumer
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.router.v1 import router_pb2
 from forebay.pb.store.v1 import store_pb2
@@ -260,7 +259,7 @@ async def test_first_delivery_may_take_longer_than_a_handshake(rig, monkeypatch)
         while await context.read() is not grpc.aio.EOF:
             pass
 
-    monkeypatch.setattr(store_consumer, "handshake", recorded_handshake)
+    monkeypatch.setattr("forebay.client.store.consume_stream.handshake", recorded_handshake)
     store = await rig.enter(Store.connect((await rig.fake(deliver_slowly)).address, retry_timeout=0))
     [delivery] = await (await rig.enter(store.consume("jobs", no_ack=True))).read()
     assert delivery.body == b"large"

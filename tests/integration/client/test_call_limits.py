@@ -6,9 +6,9 @@ import pytest
 
 from forebay.client import Store, stream_ages
 from forebay.client.conduitservice import ConduitClient
-from integration.client import test_reverse_proxies
-from integration.client.test_reverse_proxies import URI, collect
-from integration.client.test_worker import fill, until_empty
+from support.client import proxied_services
+from support.client.job_queues import fill, until_empty
+from support.client.proxied_services import URI, collect
 from support.common.eventually import eventually
 from support.peers.fake_ingress import run_fake_ingress
 from support.peers.reverse_proxies import INGRESSES
@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.external]
 LIMIT_SECONDS = 2
 DEFAULT_SECONDS = {"traefik": 60, "envoy": 15}
 
-services = test_reverse_proxies.services
+services = proxied_services.services
 
 
 @pytest.fixture(params=["fake", pytest.param("real", marks=pytest.mark.extended)])

@@ -3,10 +3,9 @@
 import asyncio
 import pickle
 import sys
-from contextlib import asynccontextmanager, closing, suppress
+from contextlib import closing, suppress
 from types import SimpleNamespace
 
-import grpc
 import pytest
 from cryptography import x509
 
@@ -33,8 +32,7 @@ from forebay.client.sync import SyncOutfeedClient, SyncStore
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import CertificateDirectory, ChannelSettings, ClientChannel
-from forebay.runtime.grpc.interceptor import as_status
-from forebay.runtime.security.tls import server_credentials
+from support.client.fake_store import FakeStore, first_delivery
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.ports import free_port
@@ -43,50 +41,6 @@ pytestmark = pytest.mark.slow
 
 LOCALHOST = x509.DNSName("localhost")
 QUICK = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05))
-
-
-class FakeStore:
-    """Answers Consume with `errors` in turn, and then with one delivery per request. Blocks publishers."""
-
-    def __init__(self, *errors):
-        self.errors = list(errors)
-        self.callers = []
-
-    async def consume(self, requests, context):
-        self.callers += context.auth_context().get("x509_common_name", [])
-        await anext(requests)
-        if self.errors:
-            await context.abort_with_status(as_status(self.errors.pop(0), "1"))
-        yield pb.ConsumeResponse(deliveries=[pb.Delivery(number=1)]).SerializeToString()
-        async for _ in requests:
-            yield pb.ConsumeResponse(active=True).SerializeToString()
-
-    async def publish(self, requests, context):
-        yield pb.PublishResponse(blocked="the disk is full").SerializeToString()
-        await asyncio.Event().wait()
-
-    @asynccontextmanager
-    async def serving(self, certificates=None):
-        handlers = {
-            name: grpc.stream_stream_rpc_method_handler(getattr(self, name.lower())) for name in ("Consume", "Publish")
-        }
-        server = grpc.aio.server(
-            handlers=[grpc.method_handlers_generic_handler("forebay.store.v1.StoreService", handlers)]
-        )
-        if certificates:
-            port = server.add_secure_port("127.0.0.1:0", server_credentials(CertificateDirectory(certificates)))
-        else:
-            port = server.add_insecure_port("127.0.0.1:0")
-        await server.start()
-        try:
-            yield port
-        finally:
-            await server.stop(None)
-
-
-async def first_delivery(store):
-    async with store.consume("jobs") as jobs:
-        return (await jobs.read())[0]
 
 
 def test_client_created_outside_a_loop_works_on_successive_event_loops(shared_store, broker):

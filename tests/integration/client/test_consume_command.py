@@ -38,7 +38,7 @@ async def test_stopped_store_is_not_mistaken_for_an_empty_queue(monkeypatch):
     async with Store.connect(address) as store, store.consume("x") as consumer:
         async with serving(ScriptedStore(), address):
             await eventually(lambda: consumer.active)
-        await eventually(lambda: consumer._retrying.failures)
+        await eventually(lambda: consumer._stream._retrying.failures)
         with pytest.raises(UnavailableError, match="may still hold messages"):
             await until_idle(consumer)
 

@@ -8,9 +8,9 @@ from forebay.client import ClosedError, NotFoundError, Store, UnavailableError
 from forebay.client.conduitservice import Attachment
 from forebay.client.router import Process
 from integration.cancellation.rows import router
+from support.client.scripted_conduit import SHUTDOWN_ERROR
 from support.common.eventually import eventually
 from unit.client.conduitservice.fake_node import FakeNode
-from unit.client.conduitservice.test_attachment_stream import SHUTDOWN_ERROR
 
 pytestmark = pytest.mark.quick
 

@@ -10,18 +10,16 @@ from random import Random
 
 import pytest
 
-from forebay.client import ConsumeSettings, Store
+from forebay.client import Store
 from forebay.client.store import jobs as jobs_module
-from forebay.runtime import BackoffSettings
-from integration.client.test_worker import fill, remaining, until_empty
+from support.client.job_queues import fill, remaining, until_empty
+from support.client.long_jobs import SETTINGS, LongJobs, cut_and_reconnect
 from support.common.eventually import eventually
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
 from support.common.ports import free_port
 from support.store.long_reservations import LongReservationServer
 from support.store.pods import StorePods
-
-SETTINGS = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05))
 
 
 @pytest.fixture
@@ -64,17 +62,6 @@ def lost_at_once(monkeypatch):
     monkeypatch.setattr(jobs_module, "LOST_MARGIN_SECONDS", inf)
 
 
-class LongJobs:
-    """A handler whose jobs last until `finish` is set."""
-
-    def __init__(self):
-        self.jobs, self.finish = [], asyncio.Event()
-
-    async def __call__(self, job):
-        self.jobs.append(job)
-        await self.finish.wait()
-
-
 @pytest.mark.quick
 async def test_job_outlasts_more_cuts_than_the_delivery_limit_allows(direct, proxy, proxied):
     handler = LongJobs()
@@ -97,13 +84,6 @@ def outage(proxy):
     proxy.cut()
     yield
     proxy.target = target
-
-
-async def cut_and_reconnect(proxy, worker):
-    consumer = worker._consumer
-    stream = consumer._settlements
-    proxy.cut()
-    await eventually(lambda: consumer._settlements is not stream and consumer._received)
 
 
 @pytest.mark.quick
@@ -137,7 +117,7 @@ async def test_job_that_waits_for_an_acknowledged_one_outlasts_cuts(direct, prox
 
     await fill(direct, 2, "limited")
     async with proxied.worker("limited", handle, shutdown_timeout=1, settings=SETTINGS) as worker:
-        await eventually(lambda: worker._consumer._ready)
+        await eventually(lambda: worker._consumer._deliveries)
         assert await worker._consumer.flush()
         for _ in range(3):
             await cut_and_reconnect(proxy, worker)
@@ -315,13 +295,13 @@ async def test_stopping_worker_returns_unstarted_jobs_uncounted_and_takes_no_new
     handler, received = LongJobs(), []
     await fill(direct, 3)
     async with direct.worker("jobs", handler, prefetch=10, shutdown_timeout=60) as worker:
-        await eventually(lambda: handler.jobs and len(worker._consumer._ready) == 2)
+        await eventually(lambda: handler.jobs and len(worker._consumer._deliveries) == 2)
         worker.stop()
         async with direct.worker("jobs", received.append):
             await eventually(lambda: len(received) == 2)
             await fill(direct, 4)
             await eventually(lambda: len(received) == 6)
-        assert worker._consumer._received == 3
+        assert worker._consumer._deliveries.last_number == 3
         handler.finish.set()
     assert [each.deliveries for each in received] == [0] * 6
 
@@ -345,7 +325,7 @@ async def test_worker_that_ends_during_an_outage_counts_its_unreported_results(d
     handler = LongJobs()
     await fill(direct, 3)
     async with proxied.worker("jobs", handler, concurrency=3, shutdown_timeout=0.1) as worker:
-        await eventually(lambda: worker._consumer._resumes_jobs and len(handler.jobs) == 3)
+        await eventually(lambda: worker._consumer._stream.resumes_jobs and len(handler.jobs) == 3)
         proxy.target = ("127.0.0.1", free_port())
         proxy.cut()
         await eventually(lambda: worker._consumer.connected_seconds is None)

@@ -139,7 +139,7 @@ async def test_request_survives_a_restart_even_if_the_worker_reconnects_first(mo
             asking = asyncio.ensure_future(requester.request("jobs", "question", timeout=120))
             await eventually(lambda: has_request(responder))
             may_reconnect = asyncio.Event()
-            requester._requesters["amq.rabbitmq.reply-to"]._consumer._retrying.wait_after = lambda *_, **__: (
+            requester._requesters["amq.rabbitmq.reply-to"]._consumer._stream._retrying.wait_after = lambda *_, **__: (
                 may_reconnect.wait()
             )
             await asyncio.to_thread(server.stop)

@@ -74,7 +74,7 @@ def redials(monkeypatch):
         return False
 
     calls = []
-    monkeypatch.setattr(consumer_module, "redial", redial)
+    monkeypatch.setattr("forebay.client.store.worker_jobs.redial", redial)
     monkeypatch.setattr(consumer_module, "CLOSE_SECONDS", 600)
     return calls
 

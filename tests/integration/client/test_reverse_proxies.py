@@ -27,14 +27,13 @@ from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.runtime import BackoffSettings, ServiceError
 from forebay.runtime.grpc import heartbeats
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
+from support.client import proxied_services
+from support.client.proxied_services import URI, Services, collect
 from support.common.eventually import eventually
 from support.common.ports import free_port
-from support.conduit.server import ConduitProcess
 from support.outfeed.articles import compose_article
-from support.outfeed.server import OutfeedServer
 from support.peers.reverse_proxies import INGRESSES, PROXIES, SHORT_HEARTBEAT_SECONDS, run_proxy, with_short_heartbeats
-from support.peers.valkey import run_valkey
-from support.router.server import SETTINGS, RouterProcess
+from support.router.server import SETTINGS
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
@@ -42,59 +41,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.external]
 
 TIMEOUT = "4s"
 QUICK_RETRIES = BackoffSettings(0.01, 0.05)
-URI = "/plant/press"
 
-
-class Services:
-    """Starts services with frequent heartbeats, and proxies in front of them."""
-
-    def __init__(self, directory, stack):
-        self.enter = stack.enter_async_context
-        self._directory = directory
-        self._stack = stack
-
-    async def store(self, *, short_heartbeats=True):
-        server = StoreServer(self._place("store"))
-        server.queue("jobs")
-        return await self._start(server, short_heartbeats=short_heartbeats)
-
-    async def outfeed(self):
-        valkey = await self.enter(run_valkey())
-        return await self._start(OutfeedServer(self._place("outfeed"), valkey.url, watch=False))
-
-    async def conduit(self):
-        valkey = await self.enter(run_valkey())
-        return await self._start(ConduitProcess(self._place("conduit"), "press", valkey.url))
-
-    async def router(self):
-        return await self._start(RouterProcess(self._place("router"), "hub"))
-
-    async def proxy(self, name, server, **options):
-        return await self.enter(run_proxy(name, server.directory, server.address, **options))
-
-    def background(self, coroutine):
-        task = asyncio.create_task(coroutine)
-        self._stack.callback(task.cancel)
-        return task
-
-    def _place(self, name):
-        (self._directory / name).mkdir()
-        return self._directory / name
-
-    async def _start(self, server, *, short_heartbeats=True):
-        if short_heartbeats:
-            factory = partial(with_short_heartbeats, server.factory())
-            server.factory = lambda: factory
-        self._stack.push_async_callback(server.close)
-        await server.start()
-        return server
-
-
-@pytest.fixture
-async def services(tmp_path, monkeypatch):
-    monkeypatch.setattr(heartbeats, "HEARTBEAT_SECONDS", SHORT_HEARTBEAT_SECONDS)
-    async with AsyncExitStack() as stack:
-        yield Services(tmp_path, stack)
+services = proxied_services.services
 
 
 async def outlast_timeout(proxy):
@@ -105,11 +53,6 @@ async def outlast_timeout(proxy):
     with pytest.raises(grpc.aio.AioRpcError):
         await call.read()
     await channel.close()
-
-
-async def collect(stream, items):
-    async for each in stream:
-        items.append(each)
 
 
 async def long_job_and_idle_publisher_keep_their_streams(services, proxy):
@@ -252,7 +195,7 @@ asyncio.run(main(*sys.argv[1:]))
 async def test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them(services, tmp_path):
     proxy = await services.proxy("haproxy", await services.store(), timeouts=TIMEOUT)
     command = sys.executable, "-c", RELEASED_PROGRAM, *proxy, (await services.conduit()).address
-    environment = os.environ | {"PYTHONPATH": str(extract("fe767f64", tmp_path / "old", "services") / "services")}
+    environment = os.environ | {"PYTHONPATH": str(extract("0.5.0", tmp_path / "old", "services") / "services")}
     pipes = {"stdin": asyncio.subprocess.PIPE, "stdout": asyncio.subprocess.PIPE}
     program = await asyncio.create_subprocess_exec(*command, env=environment, **pipes)
     try:
@@ -367,7 +310,7 @@ async def test_long_job_finishes_although_short_ones_exhaust_the_size_limit_of_a
                 await consumer.flush()
 
     services.background(work())
-    await eventually(lambda: consumer._long_jobs._held_credit)
+    await eventually(lambda: consumer._stream._long_jobs._held_credit)
     held[-1].ack()
     assert await consumer.flush()
 

@@ -11,7 +11,7 @@ from cryptography import x509
 from forebay.client import AddressError, CertificateError, Endpoint, Store, read_secret, run_worker, secret
 from forebay.client.router import Process, RouterClient
 from forebay.client.sync import SyncStore
-from integration.client.test_connections import FakeStore, first_delivery
+from support.client.fake_store import FakeStore, first_delivery
 from support.common.certificate_authority import CertificateAuthority, mount
 from support.router.server import RouterServer
 from support.store.server import run_store

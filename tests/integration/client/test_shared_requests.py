@@ -31,7 +31,7 @@ MANIFESTS = [
 ]
 
 
-@pytest.fixture(scope="module", params=["", pytest.param("0aecfc50", marks=pytest.mark.slow)], ids=["current", "0.9.0"])
+@pytest.fixture(scope="module", params=["", pytest.param("0.9.0", marks=pytest.mark.slow)], ids=["current", "0.9.0"])
 def services(request, tmp_path_factory):
     release = request.param
     code = extract(release, tmp_path_factory.mktemp("code") / "release", "services") if release else CHECKOUT
@@ -138,7 +138,7 @@ async def test_calls_are_answered_one_by_one_only_if_a_queue_may_overflow(
         subscription = await receiver.subscribe(uri, **options)
         publisher = await attachment.publisher(uri)
         await publisher.deliver([b"first"])
-        with count_calls(publisher, "_settle") as results:
+        with count_calls(publisher._writer, "_settle_oldest") as results:
             await asyncio.gather(*(publisher.publish([sample]) for sample in SAMPLES[:100]))
         assert await read(subscription, 101) == [b"first", *SAMPLES[:100]]
     assert (results.call_count >= 99) if is_spaced else (results.call_count < 10)
@@ -158,7 +158,7 @@ async def test_calls_are_answered_one_by_one_if_the_publisher_may_not_wait(attac
     """A subscriber that holds its publishers back cannot slow this one down, which would lose samples instead."""
     subscription = await attachment.subscribe(f"/impatient/{name}", slow=Slow.SLOW_HOLD)
     publisher = await attachment.publisher(f"/impatient/{name}", **options)
-    with count_calls(publisher, "_settle") as results:
+    with count_calls(publisher._writer, "_settle_oldest") as results:
         await asyncio.gather(*(publisher.publish([sample]) for sample in SAMPLES[:100]))
     assert await read(subscription, 100) == SAMPLES[:100]
     assert results.call_count >= 99

@@ -11,10 +11,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.client import ArgumentError, ClosedError, ConsumeSettings, NotFoundError, Store, make_message
-from forebay.client.store import consumer as consumer_module
+from forebay.client import ArgumentError, ClosedError, ConsumeSettings, NotFoundError, Store
 from forebay.client.store import job_series
 from forebay.client.store import worker as worker_module
+from support.client.job_queues import fill, remaining, until_empty
 from support.common.eventually import eventually
 
 
@@ -24,25 +24,8 @@ async def store(shared_store, broker):
         yield store
 
 
-async def fill(store, count, queue="jobs", size=0):
-    async with store.publisher() as publisher:
-        await publisher.send(make_message(queue, (b"%d" % number).ljust(size)) for number in range(count))
-
-
 async def status(store, queue="jobs"):
     return (await store.queue(queue)).status
-
-
-async def remaining(store, queue="jobs"):
-    """Return the body and the number of deliveries of each message in a queue."""
-    return [(int(each.message.body), each.deliveries) async for each in store.browse(queue)]
-
-
-async def until_empty(store, queue="jobs"):
-    async def is_empty():
-        return not await remaining(store, queue)
-
-    await eventually(is_empty)
 
 
 class AsyncCallable:
@@ -433,16 +416,16 @@ async def test_finished_jobs_are_acknowledged_while_the_next_one_blocks_their_th
 
 @pytest.mark.quick
 async def test_acknowledgements_are_reported_together_at_a_flush(store, monkeypatch):
-    monkeypatch.setattr(consumer_module, "REPORT_SECONDS", 3600)
+    monkeypatch.setattr("forebay.client.store.settlement_sender.REPORT_SECONDS", 3600)
     await fill(store, 20)
     async with store.consume("jobs", prefetch=1) as jobs:
         for _ in range(20):
             [job] = await jobs.read()
             job.ack()
         await until_empty(store)
-        assert jobs._settlements.durable < 20
+        assert jobs._sender.buffer.durable < 20
         assert await jobs.flush()
-        assert jobs._settlements.durable == 20
+        assert jobs._sender.buffer.durable == 20
 
 
 async def test_idle_consumer_learns_that_its_last_acknowledgements_are_durable(store):
@@ -451,4 +434,4 @@ async def test_idle_consumer_learns_that_its_last_acknowledgements_are_durable(s
         for _ in range(3):
             [job] = await jobs.read()
             job.ack()
-        await eventually(lambda: jobs._settlements.durable == 3)
+        await eventually(lambda: jobs._sender.buffer.durable == 3)

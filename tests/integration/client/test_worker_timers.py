@@ -7,8 +7,8 @@ import pytest
 
 from forebay.client import Store
 from forebay.client.channels import FastReconnectSettings
-from integration.client.test_interrupted_jobs import LongJobs
-from integration.client.test_worker import fill, remaining
+from support.client.job_queues import fill, remaining
+from support.client.long_jobs import LongJobs
 from support.common.eventually import eventually
 from support.common.forwarder import forwarder
 from support.common.ports import free_port
@@ -29,7 +29,7 @@ def patient_dialing(monkeypatch):
     options = FastReconnectSettings.options
     patience = {"grpc.min_reconnect_backoff_ms": 600_000}
     monkeypatch.setattr(FastReconnectSettings, "options", lambda self: [*(dict(options(self)) | patience).items()])
-    monkeypatch.setattr("forebay.client.store.consumer.REDIAL_SECONDS", 60)
+    monkeypatch.setattr("forebay.client.store.worker_jobs.REDIAL_SECONDS", 60)
 
 
 @pytest.fixture
@@ -39,7 +39,7 @@ async def job(broker, proxy):
     broker.publish("jobs", "report")
     async with Store.connect(proxy.address) as store, store.worker("jobs", handler) as worker:
         try:
-            [job] = await eventually(lambda: worker._consumer._resumes_jobs and handler.jobs)
+            [job] = await eventually(lambda: worker._consumer._stream.resumes_jobs and handler.jobs)
             yield job
             proxy.target = target
             proxy.flowing.set()
@@ -99,7 +99,7 @@ async def test_short_shutdown_timeout_keeps_a_result_that_a_restarted_store_acce
     async with Store.connect(server.address) as store:
         await fill(store, 1)
         async with store.worker("jobs", handler, shutdown_timeout=0.5) as worker:
-            await eventually(lambda: worker._consumer._resumes_jobs and handler.jobs)
+            await eventually(lambda: worker._consumer._stream.resumes_jobs and handler.jobs)
             await server.stop()
             await eventually(lambda: worker._consumer.connected_seconds is None)
             handler.finish.set()

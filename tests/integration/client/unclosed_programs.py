@@ -302,6 +302,40 @@ def pool_task_outlives_the_main_thread(exporter):
     ThreadPoolExecutor().submit(go_on)
 
 
+def exit_hook_is_older_than_the_start(exporter):
+    def close():
+        is_cleaning_up.set()
+        worker.close()
+
+    worker_module.HANDOVER_SECONDS = 0
+    is_cleaning_up = threading.Event()
+    atexit.register(close)
+    worker = exporter.start(_export_after(exporter, is_cleaning_up))
+
+
+def worker_starts_after_the_main_thread(exporter):
+    def handle(job):
+        has_started.wait()
+        while not (workers[0]._worker._outlasted or is_cleaning_up.is_set()):
+            time.sleep(0.01)
+        if has_last_thread_ended.is_set() and not is_cleaning_up.is_set():
+            exporter.export(job)
+
+    def start():
+        threading.main_thread().join()
+        workers.append(exporter.start(handle))
+        has_started.set()
+        others = set(threading.enumerate()) - {threading.current_thread(), threading.main_thread()}
+        assert all(thread.daemon for thread in others), "a program that joins its other threads would never end"
+        atexit.register(is_cleaning_up.set)
+        threading.Timer(CLEANUP_SECONDS, has_last_thread_ended.set).start()
+
+    worker_module.PAUSE_SECONDS = 600
+    workers, has_started = [], threading.Event()
+    has_last_thread_ended, is_cleaning_up = threading.Event(), threading.Event()
+    threading.Thread(target=start).start()
+
+
 def run(program, *arguments):
     worker_module.HANDOVER_SECONDS = worker_module.STEP_SECONDS = 600  # longer than any test may wait
     atexit.register(lambda: [hook() for hook in EARLY_HOOKS])

@@ -7,7 +7,6 @@ from contextlib import AsyncExitStack
 import pytest
 
 from forebay.client.conduit import (
-    ConduitNodeSettings,
     Congestion,
     ExpiredError,
     Node,
@@ -20,32 +19,9 @@ from forebay.protocols.conduit.session.events import PeerChange
 from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy
 from support.common.ports import free_port
+from support.conduit.loopback_nodes import URI, collect, locator_of, numbered, settings
 
 pytestmark = pytest.mark.slow
-
-URI = "/field/pump"
-
-
-def settings(*peers, **options):
-    defaults = {"listen": "udp/127.0.0.1:0", "peers": peers, "scout_interval": 0.1, "lease": 60, "close_timeout": 0.1}
-    return ConduitNodeSettings(**defaults | options)
-
-
-def locator_of(node):
-    return "udp/{}:{}".format(*node.address)
-
-
-def numbered(count):
-    return [index.to_bytes(4, "big") for index in range(count)]
-
-
-async def collect(subscription, count):
-    found = []
-    async for delivery in subscription:
-        found += delivery.payloads
-        if len(found) >= count:
-            return found
-    return found
 
 
 async def matched(publisher_node, count=1):

@@ -14,9 +14,9 @@ from forebay.client.conduit import (
     SamplesLostError,
 )
 from forebay.protocols.conduit.declarations.events import DeclarationKind
-from integration.conduit.test_node import URI, collect, locator_of, numbered, settings
 from support.common.eventually import eventually
 from support.common.ports import free_port
+from support.conduit.loopback_nodes import URI, collect, locator_of, numbered, settings
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,6 @@ import io
 import socket
 import subprocess
 import sys
-from contextlib import nullcontext
 from dataclasses import replace
 
 import aiohttp
@@ -16,44 +15,18 @@ from forebay.client.store.client import Store
 from forebay.console.kinds import KINDS
 from forebay.console.model import Item
 from forebay.console.server import MAX_FORM_BYTES, ConsoleServer
-from forebay.console.source import ConsoleError, Endpoint, Ref, Resource
+from forebay.console.source import ConsoleError, Endpoint
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.network.address import Address
+from support.common import console_server
 from support.common.console import console_session
 from support.common.ports import free_port
 
 PURGE = "/r/StoreQueue/default/orders/purge"
 
-
-class FakeSource:
-    title = "<i>fake</i>"
-    interval = 0.05
-    error = store = None
-
-    async def resources(self):
-        if self.error:
-            raise self.error
-        stores = [Resource(Ref("Store", "default", "silent"), {})] if self.store else []
-        return [Resource(Ref("StoreQueue", "default", "orders"), {"storeRef": {"name": "gone"}}), *stores]
-
-    def connect(self, service):
-        return nullcontext(self.store)
-
-    def diagnose(self, service):
-        return "Restart it."
-
-
-@pytest.fixture
-def source():
-    return FakeSource()
-
-
-@pytest.fixture
-async def url(source):
-    async with ConsoleServer(Address("127.0.0.1", 0), lambda: source) as server:
-        yield URL(await server.start())
+source, url = console_server.source, console_server.url
 
 
 @pytest.fixture

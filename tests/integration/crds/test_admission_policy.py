@@ -1,61 +1,10 @@
 """The chart's admission policy gives the same warnings as `forebay validate` does for each resource alone."""
 
-import json
-from contextlib import asynccontextmanager
-
 import pytest
 
-from forebay.api import Manifests
-from forebay.api.conditions import LAST_APPLIED, with_server_side_record
-from forebay.api.manifests import read_object
-from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS
-from forebay.hosting.defaults import cluster_risks
-from support.common.eventually import eventually
-from support.kube.helm_chart import render
-from unit.hosting.test_defaults import CASES, queue
+from support.kube.admission_policy import check_policy
 
 pytestmark = pytest.mark.slow
-
-MANIFESTS = [manifest for manifests, _ in CASES for manifest in manifests]
-
-
-@asynccontextmanager
-async def policy_installed(apiserver, server):
-    bodies = [each for each in render({"applyWarnings": True}) if each["kind"].startswith("ValidatingAdmission")]
-    apiserver.admin.apply(*bodies)
-    try:
-        await eventually(lambda: server.dry_run(queue(maxLength=5), server_side=True)[1], within=120, every=0.2)
-        yield
-    finally:
-        apiserver.admin.kubectl("delete", *(f"{each['kind']}/{each['metadata']['name']}" for each in bodies))
-
-
-def annotated(manifest, annotations):
-    return manifest | {"metadata": manifest["metadata"] | {"annotations": annotations}}
-
-
-def validated(manifest):
-    """Return the warnings of `forebay validate`, except the one that depends on the Store's listeners."""
-    risks = cluster_risks(Manifests((read_object(manifest, lenient=True).resource,)))
-    return sorted(str(each) for each in risks if each.violation.field != "spec.alwaysPersistent")
-
-
-async def check_policy(apiserver, server):
-    seen = []
-    async with policy_installed(apiserver, server):
-        for manifest in MANIFESTS:
-            expected = validated(manifest)
-            stored, warnings = server.dry_run(annotated(manifest, {LAST_APPLIED: json.dumps(manifest)}))
-            assert warnings == expected == validated(stored), manifest
-            stored, warnings = server.dry_run(manifest, server_side=True)
-            assert warnings == expected == validated(with_server_side_record(stored)), manifest
-            stored, warnings = server.dry_run(manifest)
-            assert warnings == [each for each in validated(stored) if "has its default" not in each], manifest
-            seen += expected
-        silenced = annotated(queue(maxLength=5), {IGNORE_WARNINGS: "spec.ttl, spec.overflow"})
-        assert server.dry_run(silenced, server_side=True)[1] == []
-    for rule in (each for each in (*DEFAULTS, *EXPOSURES) if not each.needs_store):
-        assert any(each.startswith(rule.kind) and each.endswith(str(rule.violation)) for each in seen), rule.violation
 
 
 async def test_policy_warns_like_validate_about_files_and_their_exports(apiserver, server):

@@ -4,9 +4,10 @@ import pytest
 
 from integration.kubectl.command import Plugin
 from support.common.eventually import eventually
+from support.common.releases import LAST_RELEASE
 from support.kube.access import in_thread
 from support.kube.apiserver import CRDS
-from support.kube.helm_chart import LAST_RELEASE, chart_of
+from support.kube.helm_chart import chart_of
 from support.kube.operator_namespace import resource
 
 pytestmark = pytest.mark.slow

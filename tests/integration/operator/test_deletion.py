@@ -27,6 +27,12 @@ async def test_namespace_deletion_completes_without_the_operator(cluster: Operat
 async def test_deleting_an_outfeed_removes_its_objects_but_keeps_and_reports_its_volume(cluster: OperatorNamespace):
     await cluster.apply(*outfeed_with_spill(), peerfeed("one"))
     await cluster.until_ready()
+
+    async def sync_options():
+        claim = await cluster.client.get("PersistentVolumeClaim", cluster.namespace, "data-hub-outfeed-0")
+        return claim["metadata"].get("annotations", {}).get("argocd.argoproj.io/sync-options")
+
+    assert await eventually(sync_options, every=0.2) == "Prune=false,Delete=false"
     await cluster.client.delete("Outfeed", cluster.namespace, "hub")
 
     async def gone():

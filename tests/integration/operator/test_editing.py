@@ -1,17 +1,15 @@
 """Edits of one resource reach the running service, and leave all others as they are."""
 
-import itertools
-
 import pytest
 import pytest_asyncio
 
-from forebay.client import ConfigClient, Outcome, PeerState
+from forebay.client import ConfigClient, PeerState
 from forebay.runtime import ConfigDocument, PermissionDeniedError
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed, secret
+from support.kube.service_calls import offer_one
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
-serial = itertools.count(1)
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
@@ -35,15 +33,6 @@ async def undisturbed(deployed, gated_peer):
     assert await connections(deployed, "steady") == before
     assert await deployed.pods() == pods
     await removed(deployed, "steady")
-
-
-async def offer_one(cluster: OperatorNamespace) -> bytes:
-    """Offer an article that was never offered before; its message-id."""
-    message_id = f"<{next(serial)}@editing.example>"
-    head = f"Path: test!not\r\nFrom: a@b.example\r\nNewsgroups: misc.test\r\nSubject: x\r\nMessage-ID: {message_id}\r\n"
-    (verdict,) = await cluster.offer("hub", [f"{head}Date: Fri, 27 Nov 2026 12:00:00 +0000\r\n\r\nHello.\r\n".encode()])
-    assert verdict.outcome == Outcome.OUTCOME_ACCEPTED
-    return message_id.encode()
 
 
 async def offer_wanted(cluster: OperatorNamespace, peer) -> bytes:

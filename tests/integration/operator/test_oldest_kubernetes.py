@@ -6,17 +6,17 @@ from forebay_operator.resources import spark_job, spark_policy
 from forebay_operator.resources.backup import backup_job
 from forebay_operator.resources.spark_account import driver_rbac
 from integration.crds.admission import admission
-from integration.crds.test_admission_policy import check_policy
 from integration.operator.conftest import running_operator
-from integration.operator.test_resources import RESTRICTED, apply, differences
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.kube import operator_objects as make
 from support.kube.access import OLDEST_PROGRAMS
+from support.kube.admission_policy import check_policy
 from support.kube.apiserver import ApiServer, missing_prerequisites
 from support.kube.client import KubeClient
 from support.kube.compaction_objects import compaction, run, spark_run, spark_settings
 from support.kube.operator_namespace import resource
+from support.kube.server_side_apply import RESTRICTED, apply, differences
 
 pytestmark = [pytest.mark.long("a further version of Kubernetes"), pytest.mark.external]
 

@@ -1,8 +1,5 @@
 """Clients in other namespaces and outside the cluster, with the chart's RBAC roles and real services."""
 
-import asyncio
-
-import grpc
 import pytest
 import pytest_asyncio
 from cryptography.x509 import DNSName
@@ -14,9 +11,9 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.kube.client import KubeError
 from support.kube.operator_namespace import NAMESPACE_PLACEHOLDER, router_manifest, secret, store_manifest
+from support.kube.service_calls import answer
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
-STATUS = "/forebay.config.v1.ConfigService/GetStatus"
 COMPANY = CertificateAuthority("company")
 
 
@@ -32,19 +29,6 @@ async def platform(apiserver, node, team, tmp_path_factory):
         await cluster.apply(router_manifest(), store_manifest())
         await cluster.until_ready()
         yield cluster
-
-
-async def answer(cluster, workload, files, host=""):
-    """Call a service's pod with the files of a Secret, and return the name of the status code."""
-    pod = await cluster.client.get("Pod", cluster.namespace, f"{workload}-0")
-    [port] = (each["containerPort"] for each in pod["spec"]["containers"][0]["ports"] if each["name"] == "grpc")
-    credentials = grpc.ssl_channel_credentials(files["ca.crt"], files["tls.key"], files["tls.crt"])
-    name = ("grpc.ssl_target_name_override", host or f"{workload}.{cluster.namespace}.svc")
-    options = [name, ("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1)]
-    async with grpc.aio.secure_channel(f"ipv4:{pod['status']['podIP']}:{port}", credentials, options) as channel:
-        call = channel.unary_unary(STATUS)(b"", timeout=30)
-        await asyncio.gather(call, return_exceptions=True)
-        return (await call.code()).name
 
 
 async def until_answer(expected, *arguments):

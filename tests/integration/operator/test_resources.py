@@ -3,7 +3,6 @@
 import pytest
 
 from forebay.api.v1alpha1 import API_VERSION, KINDS
-from forebay_operator.kube import kind_of
 from forebay_operator.resources import (
     ServiceNames,
     config_secret,
@@ -16,11 +15,11 @@ from forebay_operator.resources import (
 )
 from forebay_operator.settings import Settings
 from support.common.eventually import eventually
-from support.kube.client import APPLY, Body, KubeClient
+from support.kube.client import Body, KubeClient
+from support.kube.server_side_apply import RESTRICTED, apply, differences
 
 pytestmark = pytest.mark.slow
 
-RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 SETTINGS = Settings.model_validate(
     {
         "image": {"name": "forebay.example/service:1.0", "pullSecrets": ["registry"]},
@@ -70,23 +69,6 @@ async def create(client: KubeClient, namespace: str, kind: str):
     created = await client.create(kind, namespace, {"metadata": {"name": "main"}, "spec": SPECS[kind]})
     assert created["apiVersion"] == API_VERSION
     return KINDS[kind].model_validate(created, by_name=False)
-
-
-async def apply(client: KubeClient, body: Body, **query: str) -> Body:
-    """Server-side apply; an unknown field is refused."""
-    metadata = body["metadata"]
-    api_path = kind_of(body).path(metadata["namespace"], metadata["name"]).removeprefix("/")
-    strict = {"fieldManager": "forebay-operator", "force": "true", "fieldValidation": "Strict"}
-    return await client.call("PATCH", api_path, body, APPLY, **strict, **query)
-
-
-def differences(wanted, found, path: str = "") -> list[str]:
-    """List the differences from the applied object, ignoring fields that the API server added."""
-    if isinstance(wanted, dict) and isinstance(found, dict):
-        return [each for key in wanted for each in differences(wanted[key], found.get(key), f"{path}.{key}")]
-    if isinstance(wanted, list) and isinstance(found, list) and len(wanted) == len(found):
-        return [each for i, item in enumerate(wanted) for each in differences(item, found[i], f"{path}[{i}]")]
-    return [] if wanted == found else [f"{path}: {wanted!r} became {found!r}"]
 
 
 async def test_the_api_server_keeps_every_field_as_it_was_applied(client, objects):

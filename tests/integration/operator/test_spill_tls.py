@@ -7,8 +7,6 @@ from contextlib import asynccontextmanager
 import pytest
 
 from forebay.client.conduitservice import ConduitClient
-from integration.operator.test_editing import offer_one
-from integration.operator.test_outside_clients import answer
 from support.common.eventually import eventually
 from support.kube.operator_namespace import (
     announcer_manifest,
@@ -17,6 +15,7 @@ from support.kube.operator_namespace import (
     peerfeed,
     router_manifest,
 )
+from support.kube.service_calls import answer, offer_one
 from support.peers.login_peer import LoginPeer
 
 pytestmark = pytest.mark.slow

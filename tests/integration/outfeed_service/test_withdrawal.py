@@ -8,11 +8,11 @@ import pytest
 
 from forebay.client import ArticleState, OutfeedClient
 from forebay.client.sync import SyncOutfeedClient
-from integration.outfeed_service.test_packed_backlogs import COUNT, pack_backlog
 from integration.outfeed_service.waiting import has_spilled, ids, wait_for_dead_letters
 from support.common.commands import run_command
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
+from support.outfeed.packed_backlog import COUNT, pack_backlog
 
 pytestmark = pytest.mark.slow
 

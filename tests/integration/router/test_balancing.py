@@ -15,21 +15,11 @@ from forebay.client.router import (
     ProcessSettings,
 )
 from support.common.eventually import eventually
+from support.router.balanced_groups import add_member, submit
 from support.router.domains import router_network
 from support.router.threads import Inbox
 
 pytestmark = pytest.mark.slow
-
-
-async def add_member(router, process, name, handler, pattern=""):
-    thread = await process.thread(name, handler)
-    thread.join("workers", pattern)
-    await eventually(lambda: router.switch.groups.of(name))
-    return thread
-
-
-def submit(thread, count, group="workers", name="job"):
-    return [thread.send_confirmed(group, name, b"%d" % number, balanced=True) for number in range(count)]
 
 
 def numbers(*inboxes):

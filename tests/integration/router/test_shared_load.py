@@ -8,10 +8,10 @@ from forebay.client.router import NoReplyError, OutboxSettings, ProcessSettings,
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.protocols.router.endpoint import balancer, member_load
-from integration.router.test_balancing import add_member, submit
-from integration.router.test_simple_api import ack, read, subscribe
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
+from support.router.balanced_groups import add_member, submit
+from support.router.stub_subscriptions import ack, read, subscribe
 from support.router.threads import Inbox
 
 pytestmark = pytest.mark.slow

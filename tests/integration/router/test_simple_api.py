@@ -17,6 +17,7 @@ from forebay.runtime.grpc.status import from_rpc_error
 from support.common.direct import insecure_channel
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
+from support.router.stub_subscriptions import ack, read, subscribe
 from support.router.threads import Inbox
 
 ONE = [pb.Message(name="m")]
@@ -31,24 +32,6 @@ async def stub(router):
 @pytest.fixture
 async def alice(attach):
     return await (await attach("one")).thread("alice")
-
-
-async def subscribe(stub, **start):
-    stream = stub.Subscribe()
-    await stream.write(pb.SubscribeRequest(start=pb.Subscription(**start)))
-    assert (await stream.read()).address
-    return stream
-
-
-async def read(stream, count):
-    deliveries = []
-    while len(deliveries) < count:
-        deliveries += (await stream.read()).deliveries
-    return deliveries
-
-
-async def ack(stream, *deliveries, **values):
-    await stream.write(pb.SubscribeRequest(acks=[pb.Ack(id=each.id, **values) for each in deliveries]))
 
 
 async def failure(call):

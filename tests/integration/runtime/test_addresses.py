@@ -21,13 +21,13 @@ from forebay.runtime.network.happy_eyeballs import connect_tcp, race_addresses
 from forebay.spill.redis import blocking
 from forebay.spill.settings import TlsFiles
 from integration.spill.conftest import connect
-from integration.spill.test_deployments import sentinel_of
 from support.common.addresses import BROKEN, FAULTS, NAME, WORKING, broken_address, resolve_to_both
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.kube.fake_lease_api import LEASES_PATH, TOKEN, FakeLeaseApi
 from support.peers.valkey import run_valkey
+from support.spill.sentinel import sentinel_of
 from support.spill.tls_proxy import tls_proxy
 
 each_fault = pytest.mark.parametrize("fault", FAULTS)

@@ -13,11 +13,11 @@ from forebay.runtime import HostSettings
 from forebay_spark.runtime.endpoint import ServiceEndpoint
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import arrow_files, delta_location
-from integration.backup.test_s3_access import KEYS, LOCATION, FakeCloud
 from integration.runtime.echo import connected, hosted
-from integration.runtime.test_tracing import collector
 from support.common.http_proxy import REMOTE, http_proxy
 from support.kube.kubeconfig import write_kubeconfig
+from support.peers.fake_aws import KEYS, LOCATION, FakeCloud
+from support.peers.otlp_collector import collector
 from support.peers.s3_proxy import Response, serving
 from support.store.server import run_store
 

@@ -1,6 +1,5 @@
 """compact-spill on a real Valkey, including random spills that are checked against a reference model."""
 
-import argparse
 import asyncio
 import time
 from collections import Counter
@@ -10,7 +9,6 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from hypothesis import HealthCheck, Phase, example, given, settings
 from hypothesis import strategies as st
-from pyspark.sql import SparkSession
 from redis import Redis
 
 from forebay.announcer.forwarding.job import Job
@@ -26,12 +24,11 @@ from forebay_spark.compaction.rewriter import CompactionTask
 from forebay_spark.compaction.spill_location import SpillLocation
 from forebay_spark.compaction.split import compact_split
 from forebay_spark.jobs import compact_spill
-from forebay_spark.runtime.result import JobResult
 from forebay_spark.sources.spill import SpillSource
 from integration.spill.conftest import connect
 from support.announcer.dispatcher_harness import announce
 from support.common.environment import examples
-from support.peers.valkey import Valkey
+from support.spark.compact_spill_job import run
 from support.spill.contents import SERVICE, UID, Contents, entries, fill, streams, token
 from support.spill.managed_tls import managed_tls
 from support.spill.oracle import Expected, expected
@@ -58,14 +55,6 @@ SPREAD = {
     Kind.DEFERRED: [[(b"5-0", b"rubbish"), (b"6-0", b"rubbish")]],
 }
 """Duplicates with the same and with other sequence numbers, that arrived over several minutes."""
-
-
-def options(valkey: Valkey, *arguments: str) -> argparse.Namespace:
-    return build_parser(["compact-spill"]).parse_args(["compact-spill", "--uid", UID, "--url", valkey.url, *arguments])
-
-
-def run(spark: SparkSession, valkey: Valkey, *arguments: str) -> JobResult:
-    return compact_spill.run(options(valkey, *arguments), spark)
 
 
 def expected_by_kind(found: Contents, limits: CompactionLimits = KEEP_ALL) -> dict[Kind, Expected]:

@@ -8,10 +8,10 @@ import pytest
 from forebay.outfeed.token import HEADER_BYTES
 from forebay.spill import EntryLayout, Kind
 from forebay_spark.sources.spill import SpillSource
-from integration.conduit.test_packed_log import Stored
-from integration.spark.test_compact_spill import run
 from integration.spill.conftest import connect, drain
 from support.conduit.readings import readings
+from support.conduit.subscription_log import Stored
+from support.spark.compact_spill_job import run
 from support.spill.contents import SERVICE, UID, token
 
 pytestmark = pytest.mark.slow

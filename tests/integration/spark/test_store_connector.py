@@ -91,7 +91,7 @@ def test_a_stream_between_queues_that_fails_and_restarts_moves_each_message_once
         run()
     store.call(lambda client: client.positions(target))  # a refusal does not wait for the commit of other tasks' rows
     assert [len(store.bodies(queue)) for queue in (first, second, target)] == [10, 10, 25]
-    assert json.loads(queries[0].recentProgress[0].json)["sources"][0]["latestOffset"]["lag"] == 20
+    assert json.loads(queries[0].recentProgress[0].sources[0].latestOffset)["lag"] == 20
     store.server.queue(target)
     store.run(store.server.applied())
     run()

@@ -14,26 +14,10 @@ from integration.spill.conftest import FAST_ROTATION, connect, contents, drain
 from support.common.eventually import eventually
 from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_small_valkey, run_valkey
 from support.spill.acl import documented_user
+from support.spill.compactable_spool import AFTER, BEFORE, DEFERRED, SEGMENT_PER_APPEND, fill, stored_entries
 from support.spill.compacting import KINDS, Compaction, CrashingClient, KilledError, Selection, compact, stage
 
-BACKLOG = [[b"b", b"c"], [b"a", b"b"], [b"c", b"d"], [b"open"]]
-DEFERRED = [[b"y", b"x"], [b"x"], [b"open too"]]
-BEFORE = {Kind.BACKLOG: [b"b", b"c", b"a", b"b", b"c", b"d", b"open"], Kind.DEFERRED: [b"y", b"x", b"x", b"open too"]}
 TOTAL_BYTES = len(b"".join(map(b"".join, BEFORE.values())))
-AFTER = {Kind.BACKLOG: [b"a", b"b", b"c", b"d", b"open"], Kind.DEFERRED: [b"x", b"y", b"open too"]}
-SEGMENT_PER_APPEND = SpoolSettings(rotate_bytes=1, rotate_age=0)
-"""Each append begins a segment."""
-
-
-async def fill(spool: Spool) -> Spool:
-    """Create three closed backlog segments, two closed deferred segments, and an open one of each kind."""
-    spool.settings = SEGMENT_PER_APPEND
-    if not spool.lease_holder.run_id:
-        await spool.load()
-    for kind, segments in zip(KINDS, (BACKLOG, DEFERRED), strict=True):
-        for entries in segments:
-            await spool.append(kind, entries)
-    return spool
 
 
 @pytest.fixture
@@ -45,19 +29,6 @@ async def filled(spool: Spool) -> Spool:
 def compactor(valkey: Valkey) -> Iterator[Compactor]:
     with Compactor.connect(valkey.url, "outfeed", "uid") as instance:
         yield instance
-
-
-async def stored_entries(url: str) -> dict[Kind, list[bytes]]:
-    """Take over the spool with a new client, and return its backlog and deferred entries."""
-    async with connect(url) as spill:
-        spool = spill.spool("peer")
-        await spool.load()
-        found = await contents(spool)
-        state = spool.state
-        for kind, depth in zip(KINDS, (state.backlog, state.deferred), strict=True):
-            assert (depth.entries, depth.bytes) == (len(found[kind]), sum(map(len, found[kind])))
-        await spool.release()
-        return {kind: found[kind] for kind in KINDS}
 
 
 @pytest.mark.quick

@@ -11,9 +11,9 @@ from forebay.spill import Kind, SpillUnavailableError
 from forebay.spill.compaction import Compactor
 from forebay.spill.redis import blocking, blocking_sentinels
 from integration.spill.conftest import connect
-from integration.spill.test_compaction import AFTER, BEFORE, fill, stored_entries
 from support.common.eventually import eventually
 from support.peers.valkey import run_valkey
+from support.spill.compactable_spool import AFTER, BEFORE, fill, stored_entries
 from support.spill.compacting import compact, stage
 from support.spill.failover import run_replicated, run_sentinel, sentinel_url
 

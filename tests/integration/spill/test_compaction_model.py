@@ -13,10 +13,10 @@ from forebay.spill import Dropped, Entry, Kind, TlsFiles
 from forebay.spill.compaction import Compactor
 from forebay.spill.redis.blocking import BlockingClient
 from forebay.spill.spool.metadata import SpoolMetadata
-from integration.spill.test_spool_model import ROTATE_BYTES, SpoolMachine, Stream, depth
 from support.common.environment import examples
 from support.peers.valkey import new_valkey
 from support.spill.compacting import KINDS, Compaction, CrashingClient, KilledError, Selection, compact, stage
+from support.spill.spool_model import ROTATE_BYTES, SpoolMachine, Stream, depth
 
 pytestmark = pytest.mark.slow
 

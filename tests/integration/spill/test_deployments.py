@@ -5,7 +5,6 @@ import ipaddress
 import socket
 import sys
 from argparse import ArgumentParser
-from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
@@ -23,7 +22,8 @@ from integration.spill.conftest import connect, drain
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.kube.operator_objects import external_spill
-from support.peers.valkey import new_valkey, run_valkey
+from support.peers.valkey import run_valkey
+from support.spill.sentinel import sentinel_of
 from support.spill.tls_proxy import tls_proxy
 
 pytestmark = pytest.mark.slow
@@ -47,19 +47,6 @@ def secret(tmp_path):
 def service_url(spill, secret):
     """Resolve a Spill whose Secret was saved by an editor that adds a byte order mark and CRLF."""
     return resolve_url(spill, lambda ref, _: "\ufeff" + (secret / ref.key).read_text().replace("\n", "\r\n"), None)
-
-
-@asynccontextmanager
-async def sentinel_of(port, *acl):
-    """Yield the port of a Sentinel that never declares its master down, so it need not be able to reach it."""
-    async with new_valkey("--sentinel") as sentinel:
-        file = sentinel.directory / "sentinel.conf"
-        file.write_text(f"sentinel monitor main 127.0.0.1 {port} 1\nsentinel down-after-milliseconds main 600000\n")
-        sentinel.launch(file)
-        await eventually(sentinel.answers)
-        for rule in acl:
-            await sentinel.command("ACL", "SETUSER", *rule.split())
-        yield sentinel.port
 
 
 def job_owners(location):

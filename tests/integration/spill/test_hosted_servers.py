@@ -10,11 +10,11 @@ from forebay.spill.compaction import Compactor, staging
 from forebay.spill.redis import connection
 from forebay.spill.timetable import Row
 from integration.spill.conftest import connect, drain
-from integration.spill.test_deployments import sentinel_of
 from support.common.eventually import eventually
 from support.peers.valkey import run_cluster, run_valkey
 from support.spill.acl import documented_user
 from support.spill.compacting import compact
+from support.spill.sentinel import sentinel_of
 
 pytestmark = pytest.mark.slow
 

@@ -1,84 +1,28 @@
 """The tasks of compact-spill pack a spool on a real Valkey, while its holder keeps using it."""
 
 import asyncio
-import json
 import time
 from collections import Counter
-from contextlib import suppress
 from random import Random
 from types import SimpleNamespace
 
 import pytest
 
-from forebay.outfeed.token import HEADER_BYTES, decode
-from forebay.spill import EntryLayout, Kind, LeaseLostError, Spill, SpillFullError, SpillSettings, SpoolSettings
+from forebay.spill import Kind, LeaseLostError, SpillFullError, SpoolSettings
 from forebay.spill.compaction import Compactor
 from forebay_spark.compaction import rewriter
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.owners import measure_owners
 from integration.spill.conftest import connect, contents, drain
+from support.spill import packable_spools
 from support.spill.acl import documented_user
-from support.spill.contents import token
+from support.spill.packable_spools import open_router_spool, pack, readings, tokens
 from support.spill.packing import compaction_task, run_compaction
 from support.spill.strategies import EPOCH
 
 pytestmark = pytest.mark.quick
 
-
-def readings(count, start=0):
-    random = Random(start)
-    values = (
-        {"sensor": f"press-{n % 40}", "number": n, "celsius": round(random.gauss(60, 5), 1)}
-        for n in range(start, start + count)
-    )
-    return [json.dumps(value).encode() for value in values]
-
-
-def tokens(count, start=0):
-    return [token(Random(n).randbytes(16).hex(), seq=n, arrival=EPOCH + n) for n in range(start, start + count)]
-
-
-async def open_router_spool(url):
-    spill = Spill(SpillSettings(url, lease_ttl=60), "router", "uid")
-    await spill.ready()
-    spool = spill.spool("worker")
-    await spool.load()
-    return spill, spool
-
-
-@pytest.fixture
-async def backlog(valkey):
-    """A spool of a service whose entries are only packed."""
-    spill, spool = await open_router_spool(valkey.url)
-    yield spool
-    await spill.close()
-
-
-@pytest.fixture
-async def articles(spill):
-    """An Outfeed's spool, whose holder restores the message IDs of `tokens`."""
-
-    def restore(entries):
-        omitted.extend(entry for entry in entries if not any(entry[HEADER_BYTES:]))
-        return [entry[:HEADER_BYTES] + tokens(1, decode(entry).seq)[0][HEADER_BYTES:] for entry in entries]
-
-    omitted = []
-    spool = spill.spool("peer")
-    spool.layout, spool.omitted = EntryLayout(HEADER_BYTES, restore), omitted
-    await spool.load()
-    return spool
-
-
-async def pack(valkey, spool, service="router", **options):
-    """Run a compaction, which must succeed, while the holder verifies its spool more often than it normally does."""
-    job = asyncio.create_task(run_compaction(compaction_task(valkey.url, service, "uid", **options)))
-    is_done = False
-    while not is_done:
-        is_done, _ = await asyncio.wait([job], timeout=0.05)
-        with suppress(LeaseLostError):
-            await spool.verify()
-    assert job.result().failures == ()
-    return job.result()
+backlog, articles = packable_spools.backlog, packable_spools.articles
 
 
 async def memory(valkey):

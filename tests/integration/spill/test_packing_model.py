@@ -14,11 +14,11 @@ from forebay.spill.redis.blocking import BlockingClient
 from forebay.spill.spool import resend
 from forebay_spark.compaction.owners import compact_owner
 from integration.spill.conftest import contents
-from integration.spill.test_spool_model import SpoolMachine, Stream
 from support.common.environment import examples
 from support.peers.valkey import new_valkey
 from support.spill.compacting import CrashingClient, KilledError
 from support.spill.packing import compaction_task
+from support.spill.spool_model import SpoolMachine, Stream
 
 pytestmark = pytest.mark.slow
 

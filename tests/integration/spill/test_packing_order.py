@@ -9,14 +9,14 @@ from forebay.spill import Kind
 from forebay.spill.compaction import Compactor
 from forebay_spark.compaction.owners import seal_owners
 from forebay_spark.compaction.packer import SegmentPacker
-from integration.spill import test_packing
 from integration.spill.conftest import drain
-from integration.spill.test_packing import pack, readings, tokens
+from support.spill import packable_spools
+from support.spill.packable_spools import pack, readings, tokens
 from support.spill.packing import compaction_task
 
 pytestmark = pytest.mark.quick
 
-articles, backlog = test_packing.articles, test_packing.backlog
+articles, backlog = packable_spools.articles, packable_spools.backlog
 
 
 @pytest.mark.parametrize("service", ["router", "outfeed"])

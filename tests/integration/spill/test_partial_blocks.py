@@ -7,9 +7,9 @@ import pytest
 
 from forebay.spill import Kind, SpoolSettings
 from forebay_spark.compaction import subscriptions
-from integration.conduit.test_packed_log import Stored
 from integration.spill.conftest import drain
-from integration.spill.test_packing import open_router_spool, pack, readings
+from support.conduit.subscription_log import Stored
+from support.spill.packable_spools import open_router_spool, pack, readings
 
 pytestmark = pytest.mark.quick
 

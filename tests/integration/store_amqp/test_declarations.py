@@ -9,7 +9,7 @@ import pytest
 from pika.exceptions import ChannelClosedByBroker
 
 from forebay.client import LifecycleClient
-from integration.backup.test_round_trip import clone
+from support.backup.round_trip import clone
 from support.common.eventually import eventually
 from support.store import calls
 from support.store.pods import StorePods

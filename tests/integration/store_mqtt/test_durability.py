@@ -7,12 +7,12 @@ from contextlib import closing
 
 import pytest
 
-from integration.backup.test_round_trip import clone
-from integration.store.queueing.test_stored_format import extract
 from integration.store_mqtt.calls import call, configure, crash, queued, wait_for_drops, wait_for_metric
 from integration.store_mqtt.clients import PUBACK, PUBCOMP, PUBREC, PUBREL, Paho, Raw
+from support.backup.round_trip import clone
 from support.common.eventually import eventually
 from support.store.pods import StorePods
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 pytestmark = pytest.mark.slow

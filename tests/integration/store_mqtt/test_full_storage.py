@@ -8,12 +8,12 @@ import pytest
 
 from integration.store_mqtt.calls import call, configure
 from integration.store_mqtt.clients import Paho, Raw
-from integration.store_mqtt.test_tenants import SHOP, add_shop
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.peers.process import run
 from support.store.pods import StorePods
 from support.store.server import StoreServer
+from support.store.tenant import SHOP, add_shop
 
 
 def pictures(count, size):

@@ -5,7 +5,6 @@ import subprocess
 from contextlib import ExitStack, closing
 
 import pytest
-import yaml
 from aiohttp import web
 from aiohttp.test_utils import TestServer as WebServer
 
@@ -19,7 +18,7 @@ from support.common.prerequisites import missing
 from support.peers.browser import run_chromium
 from support.peers.mosquitto import run_mosquitto
 from support.peers.npm_tracker import DIRECTORY
-from support.store.server import StoreServer
+from support.store.from_mosquitto import imported_store
 
 pytestmark = pytest.mark.external
 MQTT_JS = DIRECTORY / "node_modules/mqtt/dist/mqtt.min.js"
@@ -81,19 +80,6 @@ def write_installation(directory, ports, authority):
         f"listener {ports['ws']} 127.0.0.1\n{websockets}"
         f"listener {ports['wss']} 127.0.0.1\n{websockets}{certificate}"
     )
-
-
-def imported_store(directory):
-    server = StoreServer(directory)
-    for file in directory.glob("*.yaml"):
-        for manifest in yaml.safe_load_all(file.read_text()):
-            if manifest["kind"] == "Store":
-                server.spec |= manifest["spec"]
-            elif manifest["kind"] == "StoreUser":
-                server.users[manifest["metadata"]["name"]] = manifest["spec"]
-            else:
-                server.secrets[manifest["metadata"]["name"]] = manifest["stringData"]
-    return server
 
 
 def topics_before(client, end):

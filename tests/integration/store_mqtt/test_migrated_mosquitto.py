@@ -3,7 +3,6 @@
 import asyncio
 import json
 from contextlib import closing
-from pathlib import Path
 
 import pytest
 
@@ -13,18 +12,10 @@ from forebay.cli.options import Output
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError
 from integration.store_mqtt.clients import PUBCOMP, PUBREC, PUBREL, Raw
-from support.peers.mosquitto import password_line, run_mosquitto
-from support.peers.mosquitto_state import DEVICES, PASSWORD, connect, write_database
+from support.peers.mosquitto import run_mosquitto
+from support.peers.mosquitto_state import connect, write_database
+from support.store.from_mosquitto import EVERYTHING, RECORDED, add_devices
 from support.store.pods import StorePods
-
-RECORDED = Path(__file__).parents[2] / "data/mosquitto/2.0.11.db"
-EVERYTHING = {"retained messages": 2, "sessions": 3, "subscriptions": 4, "queued messages": 7, "unreleased messages": 1}
-
-
-async def add_devices(server, names=DEVICES):
-    server.secrets["passwords"] = {"file": "".join(password_line(each, PASSWORD) for each in names)}
-    server.user("devices", devices={"passwordsFrom": [{"secretRef": {"name": "passwords", "key": "file"}}]})
-    await server.applied()
 
 
 @pytest.fixture

@@ -16,10 +16,10 @@ from forebay.cli.options import Output
 from forebay.migration.mosquitto.configuration import LIMITS, OF_LISTENER, SECURITY
 from integration.store_access.clients import SERVER_NAMES
 from integration.store_mqtt.clients import Paho, Raw
-from integration.store_mqtt.test_imported_mosquitto import imported_store
 from support.common.certificate_authority import CertificateAuthority
 from support.common.ports import free_port
 from support.peers.mosquitto import password_line, run_mosquitto
+from support.store.from_mosquitto import imported_store
 
 pytestmark = pytest.mark.external
 PASSWORD = "secret"

@@ -5,17 +5,11 @@ import asyncio
 import pytest
 
 from support.common.eventually import eventually
+from support.store.tenant import SHOP, add_shop
 
 pytestmark = pytest.mark.slow
 
 QUOTA_EXCEEDED = 0x97
-SHOP = ("shop", "shop")
-
-
-async def add_shop(server, **limits):
-    server.spec["virtualHosts"] = [{"name": "shop", "limits": limits}]
-    server.user(*SHOP, permissions=[{"virtualHost": "shop", "write": ".*", "read": ".*"}])
-    await server.applied()
 
 
 async def test_session_limit_refuses_new_sessions_of_that_virtual_host_only(server, paho):

@@ -66,7 +66,7 @@ async def test_durably_settled_messages_are_not_redelivered_after_a_kill(server,
         assert await orders.flush()
         await server.kill()
         # Until the client notices the loss, it hands out prefetched deliveries, which can no longer be settled.
-        await eventually(lambda: not orders._ready)
+        await eventually(lambda: not orders._deliveries)
         await server.start()
         async for delivery in orders:
             assert delivery.body in (b"2", b"3")

@@ -8,7 +8,7 @@ import pytest
 from forebay.backup.repository import BackupRepository
 from forebay.backup.retention import StoredBackup, expired, source_of
 from forebay.runtime.object_storage.transfer import MAX_PARTS, part_size
-from unit.backup.test_restore import INFO
+from support.backup.archives import INFO
 
 
 def stored(day, verified=True, source="a" * 12):

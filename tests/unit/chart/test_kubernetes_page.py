@@ -11,7 +11,7 @@ from forebay.conduit import peer_problems
 from forebay.lifecycle import losses
 from forebay.router import switch
 from forebay.runtime.grpc.refusals import DEGRADATIONS
-from forebay.spill.redis.server_watch import FAILOVER_REASON, SYNC_REASON, UNVERIFIED_REASON
+from forebay.spill.redis.server_watch import FAILOVER_REASON, SURPLUS_REASON, SYNC_REASON, UNVERIFIED_REASON
 from forebay.spill.service import UNAVAILABLE_REASON
 from forebay.store.listeners.connections import DEGRADATIONS as LISTENER_REASONS
 from forebay.store.replication import minimum_replicas
@@ -33,7 +33,15 @@ REASON_PATTERN = re.compile(
 )
 KUBERNETES_OWN = {"Unschedulable"}
 LOSSES = {losses.DAMAGE, losses.DATA_MISSING, losses.MESSAGES_LOST}
-SPILLS = {FAILOVER_REASON, FILLING_REASON, REWRITE_REASON, SYNC_REASON, UNAVAILABLE_REASON, UNVERIFIED_REASON}
+SPILLS = {
+    FAILOVER_REASON,
+    FILLING_REASON,
+    REWRITE_REASON,
+    SURPLUS_REASON,
+    SYNC_REASON,
+    UNAVAILABLE_REASON,
+    UNVERIFIED_REASON,
+}
 ALARMS = {f"{kind.capitalize()}Alarm" for kind in (*KINDS, minimum_replicas.KIND)}
 
 NEVER_BLOCKING = {FailureCause.NAME_SERVER_AWAY, FailureCause.FAILURE_REASON, FailureCause.INTERNAL}

@@ -22,7 +22,7 @@ from forebay.client import (
 from forebay.client.conduit import ConduitNodeSettings, ConduitSettings
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import OutboxSettings, Process, ProcessSettings
-from forebay.client.sync import SyncStore
+from forebay.client.sync import SyncProcess, SyncStore
 
 ADDRESS = "127.0.0.1:1"
 STORE = Store.connect(ADDRESS)
@@ -86,6 +86,7 @@ def test_a_size_may_be_a_whole_float_or_unlimited():
         (lambda: OutfeedClient.connect(ADDRESS).offer(b"Path: x"), TypeError, "put it into a list"),
         (lambda: ConduitClient.connect(ADDRESS).attach(patience=-1), ArgumentError, "retry_timeout is -1"),
         (lambda: Process.connect([], "alice"), AddressError, "at least one address"),
+        (lambda: SyncProcess(["east:7720", "west"], "alice"), AddressError, "expected host:port"),
     ],
 )
 def test_invalid_client_argument_raises_an_error_that_names_it(call, kind, message):

@@ -14,7 +14,7 @@ from forebay.client.router import Dropped, Marker, OutcomeUnknown
 from forebay.pb.router.v1.router_pb2 import Registration
 from forebay.pb.store.v1.store_pb2 import OUTCOME_UNROUTED, Confirm
 from forebay.runtime.grpc.cancellation import failed
-from unit.client.test_stream_retry import failed as failed_with_status
+from support.client.grpc_errors import failed as failed_with_status
 
 PACKAGES = ("", ".router", ".conduit", ".conduitservice", ".bridge")
 ERRORS = {

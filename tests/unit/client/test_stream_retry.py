@@ -9,14 +9,8 @@ from grpc.aio import AioRpcError, Metadata
 from forebay.client.channels import open_channel
 from forebay.client.retrying import StreamRetry
 from forebay.runtime import BackoffSettings, InvalidArgumentError, NotFoundError, ServiceError, UnavailableError
-from forebay.runtime.grpc.interceptor import as_status
+from support.client.grpc_errors import failed
 from support.common.fake_clock import FakeClock
-
-
-def failed(code, error=None):
-    """Return a gRPC error, optionally with the status details of a service error."""
-    trailing = Metadata(*as_status(error, "1").trailing_metadata) if error else Metadata()
-    return AioRpcError(code, Metadata(), trailing, details=str(error))
 
 
 class AutoAdvancingClock(FakeClock):

@@ -5,7 +5,7 @@ import yaml
 
 from forebay.api.warning_rules import IGNORE_WARNINGS
 from support.common.environment import CHECKOUT
-from unit.hosting.test_defaults import manifest, risks, shovel
+from support.common.risky_manifests import manifest, risks, shovel
 
 VIEWER = "viewer.default.client.forebay"
 READ_ONLY = {"principal": VIEWER, "methods": ["role/viewer"]}

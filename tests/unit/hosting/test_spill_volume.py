@@ -5,7 +5,7 @@ import pytest
 from forebay.api import Manifests
 from forebay.api.manifests import read_object
 from forebay.hosting.defaults import cluster_risks
-from unit.hosting.test_defaults import manifest
+from support.common.risky_manifests import manifest
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from forebay.lifecycle.manager import DesiredState
 from forebay.runtime.config.changes import Action
 from forebay.runtime.config.document import ConfigDocument
 from forebay.store.catalog_backend import desired_queues
-from unit.lifecycle.test_manager import RETENTION, LifecycleHarness
+from support.common.lifecycle_harness import RETENTION, LifecycleHarness
 
 STORE = Store.model_validate({"apiVersion": API_VERSION, "kind": "Store", "metadata": {"name": "s"}, "spec": {}})
 KEY = desired_queues(ConfigDocument(1), STORE, ()).client_key

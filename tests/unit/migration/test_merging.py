@@ -11,8 +11,7 @@ from forebay.api.v1alpha1 import Store, StoreUser
 from forebay.cli.errors import InputError
 from forebay.cli.manifests.importers import import_files
 from forebay.cli.options import Output
-
-MOSQUITTO = "listener 1883\nallow_anonymous true\nmessage_size_limit 1000\nmax_connections 5\n"
+from support.common.imported_manifests import MOSQUITTO, contents
 
 
 def export(word="first-word", queues=("orders",), users=("shop",), write=".*", hosts=("shop",)):
@@ -41,10 +40,6 @@ def run(tmp_path, to, capsys):
         return {(each["action"], each["subject"]): each["detail"] for each in json.loads(printed)["changes"]}
 
     return run
-
-
-def contents(directory):
-    return {file.name: file.read_text() for file in directory.iterdir()}
 
 
 def edit(file, old, new):

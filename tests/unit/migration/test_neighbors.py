@@ -13,7 +13,7 @@ from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify
-from unit.migration.test_merging import MOSQUITTO, contents
+from support.common.imported_manifests import MOSQUITTO, contents
 
 CAP = {"name": "cap", "vhost": "/", "pattern": ".*", "definition": {"max-length": 5}}
 

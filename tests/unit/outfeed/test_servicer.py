@@ -255,7 +255,7 @@ async def test_explain_raises_not_found_for_an_unknown_message_id(configured):
 
 
 async def test_list_refusals_returns_all_peers_or_the_requested_ones(configured, harness):
-    harness.peers["b"].feed.replies.add(Outcome.REJECTED, "439 no", 3)
+    harness.peers["b"].feed.settler.replies.add(Outcome.REJECTED, "439 no", 3)
     everyone = await configured.ListRefusals(pb.ListRefusalsRequest(), None)
     assert [(peer.peer, len(peer.refusals)) for peer in everyone.peers] == [("a", 0), ("b", 1)]
     some = await configured.ListRefusals(pb.ListRefusalsRequest(peers=["a"]), None)

@@ -8,9 +8,11 @@ import pytest
 
 from forebay.api.v1alpha1.shovel import RouterDestination
 from forebay.client import ArticleTooLargeError, router
+from forebay.client.conduitservice import PublishResult
 from forebay.client.store.target import Route
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.conduit.deliver_call import AttemptReport
 from forebay.runtime.host import cancel_and_wait
 from forebay.shovel import store_destination
 from forebay.shovel.conduit import SampleWriter, SubscriptionReader
@@ -69,26 +71,26 @@ class FakeOutfeed(FakeService):
 
 
 class FakeConduitPublisher(FakeService):
-    client = b"attachment"
-    lost_samples = unmatched = 0
-
     def writer(self):
         return SampleWriter(self)
 
     async def obstacle(self, **_):
         return self.refusal if self.refusal == "no subscriber" else ""
 
-    async def attempt(self, samples, **_):
+    async def attempt(self, call):
+        samples = call.next_batch()
         at = samples.index(self.subject) if self.subject in samples else len(samples)
         if self.refusal == "too large" and at < len(samples):
-            return SimpleNamespace(accepted=0, reason="SAMPLE_TOO_LARGE", problem="too large"), 0
+            result = PublishResult(0, reason="SAMPLE_TOO_LARGE", problem="too large")
+            return result, call.record(AttemptReport(accepted=0, taken=0))
         self.stored += samples[:at]
-        result = SimpleNamespace(accepted=at if self.refusal == "window full" else len(samples), reason="", problem="")
+        accepted = at if self.refusal == "window full" else len(samples)
         if self.refusal == "session lost":
-            self.lost_samples += len(samples) - at
-            return result, len(samples)  # None was discarded, as far as the node knows.
-        self.unmatched += result.accepted - at
-        return result, at
+            # None was discarded, as far as the node knows.
+            report = AttemptReport(accepted, taken=len(samples), lost=len(samples) - at)
+        else:
+            report = AttemptReport(accepted, taken=at, unmatched=accepted - at)
+        return PublishResult(accepted), call.record(report)
 
 
 class FakeThread(FakeService):

@@ -10,6 +10,7 @@ from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.owners import compact_owner, compact_owners
 from forebay_spark.compaction.rewriter import MAX_ATTEMPTS, CompactionTask
 from forebay_spark.compaction.spill_location import SpillLocation
+from support.spark.backlogs import backlog
 from support.spill.contents import Contents, token
 from support.spill.memory_compactor import MemoryCompactor
 from support.spill.oracle import expected
@@ -19,11 +20,6 @@ LOCATION = SpillLocation("outfeed", "uid", "redis://127.0.0.1")
 TASK = CompactionTask(LOCATION, CompactionLimits(), 1000)
 ONE_STEP = 1_000_000
 FIRST, SECOND = (token(name, seq=number, arrival=EPOCH + number) for number, name in enumerate("ab"))
-
-
-def backlog(*segments: list[bytes]) -> Contents:
-    rows = [[(b"%d-%d" % (EPOCH, number), data) for number, data in enumerate(segment)] for segment in segments]
-    return {Kind.BACKLOG: rows, Kind.DEFERRED: []}
 
 
 @pytest.mark.slow

@@ -5,9 +5,9 @@ import pytest
 from forebay.spill import Kind
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.survey import needs_rewriting, summarize
+from support.spark.backlogs import backlog
 from support.spill.contents import token
 from support.spill.memory_compactor import MemoryCompactor
-from unit.spark.test_owners import backlog
 
 A, B, C = (token(name, seq=number, arrival=100 + number // 2) for number, name in enumerate("abc"))
 SIZE = 3 * len(A)

@@ -18,6 +18,7 @@ from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
 from support.store.amqp_peer import AmqpPeer
 from support.store.broker import BrokerHarness
+from support.store.deduplication import WINDOW_MS, send, windowed
 from support.store.hub import (
     CONFIRMED,
     DUPLICATE,
@@ -30,12 +31,6 @@ from support.store.hub import (
     queue,
 )
 
-WINDOW_MS = 60_000
-
-
-def windowed(name="orders", **settings):
-    return queue(name, **{"deduplication_window_ms": WINDOW_MS} | settings)
-
 
 def with_ids(ids, address="orders", **fields):
     return [message(address, id.encode(), message_id=id, **fields) for id in ids]
@@ -47,14 +42,6 @@ async def store():
     await harness.open(windowed())
     yield harness
     await harness.close()
-
-
-async def send(store, messages, name="", first=1):
-    publisher = RecordingPublisher(store.hub, name, first)
-    publisher.send(messages)
-    outcomes = await publisher.outcomes(len(messages))
-    publisher.session.close()
-    return outcomes
 
 
 async def stored(store, name="orders"):

@@ -9,8 +9,8 @@ from hypothesis import strategies as st
 from support.common.environment import examples
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
+from support.store.deduplication import WINDOW_MS, send, windowed
 from support.store.hub import CONFIRMED, REFUSED, HubHarness, message
-from unit.store.test_message_ids import WINDOW_MS, send, windowed
 
 MAX_LENGTH = 5
 MESSAGES = st.tuples(st.sampled_from(["", *"abcdef"]), st.sampled_from([False, False, False, True]))

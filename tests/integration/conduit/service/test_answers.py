@@ -9,6 +9,7 @@ from forebay.conduit.streams.attachments import Quota
 from forebay.runtime import InvalidArgumentError, ResourceExhaustedError
 from integration.conduit.service.waiting import wait_for_peers
 from support.common.eventually import eventually
+from support.conduit.queries import run_query
 
 
 @pytest.fixture
@@ -20,14 +21,6 @@ async def node_pair(make_node):
     await oven.start()
     await wait_for_peers(press, 1)
     return press, oven
-
-
-async def run_query(server, uri, deadline=20.0):
-    """Return the replies, and the peers that did not answer."""
-    async with server.client() as client:
-        responses = [response async for response in client.query(uri, b"?", deadline=deadline)]
-    replies = [(reply.uri, reply.payload) for response in responses for reply in response.replies]
-    return sorted(replies), list(responses[-1].unanswered)
 
 
 @pytest.mark.quick

@@ -7,10 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay.cli.conduit.choices import ModeChoice, SlowChoice
 from forebay.cli.conduit.edge import edge_settings, publish_embedded, subscribe_embedded
-from forebay.cli.conduit.publish import PublishCounts, PublishOptions, publish_by_service
-from forebay.cli.conduit.subscribe import SubscribeOptions, subscribe_by_service, subscribe_durable
+from forebay.cli.conduit.publish import PublishCounts, publish_by_service
+from forebay.cli.conduit.subscribe import subscribe_by_service, subscribe_durable
 from forebay.cli.conduit.views import run_query, show_declarations
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
@@ -21,11 +20,9 @@ from forebay.protocols.conduit.unmatched import UNREAD
 from integration.conduit.service.waiting import numbered, wait_for_declaration, wait_for_recovery
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
+from support.conduit.command_options import PUB, SUB
 
 pytestmark = pytest.mark.slow
-
-PUB = PublishOptions("/a", None, 0, None, None, False, 0, False, 10.0)
-SUB = SubscribeOptions("/a", 1, 0, ModeChoice.PUSH, SlowChoice.DROP)
 
 
 @pytest.fixture

@@ -13,6 +13,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import Timetable
 from integration.conduit.service.waiting import numbered, wait_for_recovery
 from support.common.eventually import eventually
+from support.conduit.durable_samples import by_position, peek, take
 from support.conduit.server import ConduitProcess
 from support.peers.valkey import run_small_valkey
 
@@ -44,29 +45,6 @@ async def client(press, stack):
 @pytest.fixture
 async def publisher(press, attach):
     return await (await attach(press)).publisher(URI)
-
-
-async def take(consumer, count):
-    """Return the next deliveries that hold at least `count` samples."""
-    found = []
-    while sum(len(each.samples) for each in found) < count:
-        found += await consumer.read()
-    return found
-
-
-def by_position(deliveries):
-    return [pair for each in deliveries for pair in enumerate(each.samples, each.position)]
-
-
-async def peek(client, count):
-    """Return positions and samples without acknowledging them."""
-
-    async def free():
-        return not (await client.subscription("archive")).consumed
-
-    await eventually(free)
-    async with client.consume("archive") as consumer:
-        return by_position(await take(consumer, count))
 
 
 async def backlog(client):

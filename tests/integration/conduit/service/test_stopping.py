@@ -8,10 +8,10 @@ from forebay.conduit import servicer
 from forebay.conduit.streams.publisher import Publisher
 from forebay.conduit.streams.subscribe_stream import SubscribeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from integration.conduit.service.test_answers import run_query
 from integration.conduit.service.waiting import numbered, wait_for_peers
 from support.common.direct import insecure_channel
 from support.conduit.calls import attached
+from support.conduit.queries import run_query
 
 pytestmark = pytest.mark.quick
 

@@ -1,20 +1,12 @@
 """Recorded queue indexes keep opening. Never record the files again."""
 
-import tarfile
-
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from support.common.archives import extract_all
-from support.common.environment import DATA
 from support.store.hub import CONFIRMED, DUPLICATE, RecordingPublisher, message, queue
+from support.store.recorded_data import extract
 
 pytestmark = pytest.mark.slow
-
-
-def extract(name, directory):
-    with tarfile.open(DATA / name) as archive:
-        extract_all(archive, directory)
 
 
 async def test_recorded_v1_priority_queue_opens_with_its_messages_claim_and_publisher(queues, tmp_path):

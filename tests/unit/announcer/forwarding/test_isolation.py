@@ -9,7 +9,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.dispatcher import MAX_JOB_AGE
 from forebay.announcer.forwarding.outcome import FailureCause
 from support.announcer.dispatcher_harness import RESPONSE, DispatcherHarness, failure, padded_id, spec
-from unit.announcer.forwarding.test_worker_pool import running_pool
+from support.announcer.pool_harness import running_pool
 
 pytestmark = pytest.mark.slow
 

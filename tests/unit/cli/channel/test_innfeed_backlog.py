@@ -11,7 +11,7 @@ from forebay.cli.channel.innfeed_backlog import backlog_files, take_over
 from forebay.cli.channel.news_spool import NewsSpool
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from unit.cli.channel.test_channel_feeder import FakeOutfeedClient, FakeSpool
+from support.outfeed.channel_feeder import FakeOutfeedClient, FakeSpool
 
 
 async def lines_in(directory):

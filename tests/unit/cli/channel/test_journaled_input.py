@@ -14,7 +14,7 @@ from forebay.cli.channel.journaled_input import JournaledInput
 from forebay.cli.channel.lines import UnendedLine
 from forebay.cli.errors import IncompleteError
 from support.common.fake_clock import settle
-from unit.cli.channel.test_channel_feeder import FakeInput, FakeOutfeedClient, FakeSpool, article_lines, running
+from support.outfeed.channel_feeder import FakeInput, FakeOutfeedClient, FakeSpool, article_lines, running
 
 LINE = f"@{'0' * 36}@ <1@x> east"
 OTHER = f"@{'1' * 36}@ <2@x> east"

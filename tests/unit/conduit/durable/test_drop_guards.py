@@ -1,9 +1,7 @@
 """The cases in which a node must not drop or delete a durable or retained sample. Redis and the core are fakes."""
 
 import asyncio
-import math
 from contextlib import asynccontextmanager
-from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -20,46 +18,12 @@ from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.subscribers import Delivery
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.host import cancel_and_wait
-from forebay.spill import SpillFullError, SpillUnavailableError
+from forebay.spill import SpillFullError
 from forebay.spill.errors import SpillDiskError
-from forebay.spill.timetable import PackingCounts
 from support.common.fake_clock import FakeClock, settle
+from support.spill.memory_timetable import MemoryTimetable
 
 SAMPLES = [b"1", b"2", b"3"]
-
-
-class FakeTimetable:
-    owner, missing = "owner", 0
-    packing = PackingCounts()
-
-    def __init__(self):
-        self.rows = {}
-        self.is_failing = False
-        self.lease_holder = SimpleNamespace(expired=False)
-
-    async def load(self):
-        pass
-
-    async def allow_packing(self, folded):
-        pass
-
-    async def delete(self, keys):
-        await self.change((), keys)
-        return set()
-
-    async def keys(self, first, last, count):
-        rows = sorted(self.rows.values(), key=lambda row: row.at)
-        return [row.key for row in rows if first <= row.at <= (math.inf if last is None else last)][:count]
-
-    async def values(self, keys):
-        return [self.rows[key].value if key in self.rows else None for key in keys]
-
-    async def change(self, put, struck, *, force=False):
-        if self.is_failing:
-            raise SpillUnavailableError("the connection was lost")
-        self.rows.update({row.key: row for row in put})
-        for key in struck:
-            self.rows.pop(key, None)
 
 
 @asynccontextmanager
@@ -76,7 +40,7 @@ class Node:
     """The surroundings of one subscription."""
 
     def __init__(self):
-        self.table = FakeTimetable()
+        self.table = MemoryTimetable()
         self.spill = Mock(timetable=lambda _: self.table, available=True, failing_over=False, problem="")
         self.runtime = Mock()
 
@@ -179,7 +143,7 @@ async def test_position_beyond_the_last_sample_cannot_be_acknowledged(node):
 
 
 async def test_only_the_retained_samples_of_a_discarded_resource_leave_redis():
-    table, retained = FakeTimetable(), RetainedSamples(DeclarationSettings())
+    table, retained = MemoryTimetable(), RetainedSamples(DeclarationSettings())
     async with running(RetainedWriter(table, retained, FakeClock())) as writer:
         for uri in ("/kept", "/discarded"):
             retained.keep(uri, SAMPLES, 1)

@@ -20,7 +20,7 @@ from forebay.spill import SpillFullError, SpillUnavailableError
 from forebay.spill.errors import SpillDiskError
 from forebay.spill.pump import RETRY_DELAY
 from support.common.virtual_time import on_virtual_time
-from unit.conduit.durable.test_drop_guards import FakeTimetable
+from support.spill.memory_timetable import MemoryTimetable
 
 BUFFERED = 4
 """The samples that fit in memory."""
@@ -35,7 +35,7 @@ def _small_buffer(request, monkeypatch):
     monkeypatch.setattr(subscription_module, f"BUFFER_{request.param.upper()}", limit)
 
 
-class FakeFullTimetable(FakeTimetable):
+class FakeFullTimetable(MemoryTimetable):
     """Refuses more than `room` batches, except in an exchange. After an exchange has met `fault`, it has room."""
 
     def __init__(self, room):

@@ -11,7 +11,7 @@ from forebay.conduit.streams.publisher import Publisher
 from forebay.protocols.conduit.conduits.waiters import Waiters
 from forebay.protocols.conduit.errors import UnknownPublisherError
 from support.common.fake_clock import FakeClock, settle
-from unit.conduit.spilling.test_publisher_spill_queue import FakeSpool, FakeWindow, numbered
+from support.conduit.fake_spilling import FakeSpool, FakeWindow, numbered
 
 
 class FakeHandle(FakeWindow):

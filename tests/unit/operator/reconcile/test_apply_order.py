@@ -1,6 +1,5 @@
 """Neither the order of an apply nor a cached Secret takes access away."""
 
-from base64 import b64encode
 from hashlib import sha256
 
 import pytest
@@ -14,7 +13,8 @@ from forebay_operator.reconcile.configuration import pacing
 from forebay_operator.reconcile.configuration.grace import GRACE
 from forebay_operator.reconcile.secrets import user_secrets
 from support.kube.fake_kube import ignore_event
-from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store, storequeue
+from support.kube.operator_harness import SHOP, OperatorHarness, resource, store, storequeue
+from support.kube.secret_objects import source, with_texts
 
 pytestmark = pytest.mark.slow
 
@@ -24,14 +24,6 @@ WIDE = {"namespace": "red", "names": ["*"]}
 
 def user(name="app", namespace="news", **spec):
     return resource("StoreUser", name, namespace, storeRef={"name": "shop", "namespace": "news"}, **spec)
-
-
-def source(name, key="password"):
-    return {"secretRef": {"name": name, "key": key}}
-
-
-def with_texts(name, **texts):
-    return secret(name) | {"data": {key: b64encode(text.encode()).decode() for key, text in texts.items()}}
 
 
 def service(harness):

@@ -8,8 +8,8 @@ from forebay_operator.errors import ForbiddenError, NamespaceTerminatingError, U
 from forebay_operator.kube.kinds import ANNOUNCER, ROUTER, SECRET, STATEFUL_SET, STORE
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secrets import client_exports
+from support.kube.listed_clients import admitted, applied, paused
 from support.kube.operator_harness import CHAT, SHOP, OperatorHarness, announcer, conduitnode, router, store
-from unit.operator.reconcile.test_listed_clients import admitted, applied, paused
 
 TILL = {"clients": ["till"], "clientNamespaces": {"till": "shop"}}
 ORIGINAL = "chat-router-client-till"

@@ -12,9 +12,9 @@ from forebay_operator.kube.kinds import COMPACTION, NETWORK_POLICY, POD, SECRET,
 from forebay_operator.queue import Depth, Key
 from forebay_spark.__main__ import build_parser
 from forebay_spark.archive.job.arguments import body_schema
+from support.kube.compaction_harness import CompactionHarness
 from support.kube.operator_harness import NAMESPACE, resource, store, storequeue
 from support.spark.protobuf_orders import descriptor_set, order_type
-from unit.operator.reconcile.test_compaction import CompactionHarness
 
 PRINCIPAL = f"nightly.compaction.{NAMESPACE}.client.forebay"
 S3 = {"objectStorage": {"secretRef": {"name": "lake"}}}

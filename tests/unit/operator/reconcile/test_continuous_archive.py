@@ -14,16 +14,11 @@ from forebay_operator.kube.kinds import COMPACTION, JOB, NETWORK_POLICY, POD, SE
 from forebay_operator.metrics import ArchiveCollector
 from forebay_operator.pods.driver_client import DriverError
 from forebay_operator.queue import Depth
+from support.kube.compaction_harness import DAY, CompactionHarness
 from support.kube.operator_harness import NAMESPACE, SHOP, resource, store, storequeue
-from unit.operator.reconcile.test_compaction import DAY, CompactionHarness
+from support.kube.store_readers import SPEC
 
 COMMITTED = "2026-11-28T00:00:30Z"
-SPEC = {
-    "job": "archive",
-    "targetRef": {"kind": "Store", "name": "shop"},
-    "output": "/lake/shop",
-    "volumes": [{"claim": "lake", "path": "/lake"}],
-}
 EAST = {"additionalStores": [{"name": "east", "queues": ["orders-east"]}]}
 
 

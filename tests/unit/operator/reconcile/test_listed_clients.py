@@ -7,25 +7,11 @@ from forebay.api.manifests import read_object
 from forebay.hosting.service_methods import allowed_methods
 from forebay_operator.kube.kinds import ANNOUNCER, STORE
 from forebay_operator.queue import Depth
+from support.kube.listed_clients import PAUSED, admitted, applied, paused
 from support.kube.operator_harness import SHOP, OperatorHarness, announcer, store
 
-PAUSED = {"forebay.dev/paused": "true"}
 PUBLISH = "forebay.store.v1.StoreService/Publish"
 SENDERS = {"principal": "@clients", "methods": ["role/sender"]}
-
-
-def admitted(harness):
-    [manifest] = harness.service("shop", "store").document.manifests
-    return set(manifest["spec"].get("clients", ()))
-
-
-async def applied(harness, *bodies):
-    harness.apply(*bodies)
-    await harness.settle()
-
-
-def paused(body):
-    return body | {"metadata": body["metadata"] | {"annotations": PAUSED}}
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ import pytest
 from forebay_operator.certificates import Authority
 from forebay_operator.kube.kinds import SECRET
 from forebay_operator.reconcile.secret_store import secret_bytes
+from support.kube.listed_clients import applied
 from support.kube.operator_harness import secret, store
-from unit.operator.reconcile.test_listed_clients import applied
 
 
 @pytest.mark.parametrize("listener", ["amqps", pytest.param("management", marks=pytest.mark.slow)])

@@ -7,6 +7,8 @@ import pytest
 from forebay_operator.compactions.run import format_time
 from forebay_operator.conditions.lost_nodes import lost_node_issue
 from forebay_operator.kube.kinds import JOB, POD, SCHEDULED_BACKUP, kind_of
+from support.kube.backup_harness import BackupHarness
+from support.kube.compaction_harness import CompactionHarness
 from support.kube.compaction_objects import NOW, pod
 from support.kube.operator_harness import (
     announcer,
@@ -18,8 +20,6 @@ from support.kube.operator_harness import (
     spill,
     store,
 )
-from unit.operator.reconcile.test_backup import BackupHarness
-from unit.operator.reconcile.test_compaction import CompactionHarness
 
 NODE = "worker-7"
 REMEDY = f"`kubectl taint nodes {NODE} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute`"

@@ -8,8 +8,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_operator.kube.kinds import COMPACTION, CONDUIT_NODE, SHOVEL, STORE, STORE_QUEUE
 from forebay_operator.reconcile.readers import LINGER
 from support.kube.operator_harness import OperatorHarness, conduitnode, resource, store, storequeue
-from unit.operator.reconcile.test_continuous_archive import SPEC
-from unit.operator.reconcile.test_shovel import shovel
+from support.kube.store_readers import SPEC, shovel
 
 ARCHIVE = "archive 0a1b2c3d at file:///lake/shop"
 HEALTHY = ("False", "AsExpected")

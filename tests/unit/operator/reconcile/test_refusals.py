@@ -5,8 +5,8 @@ import pytest
 from forebay_operator.kube.kinds import COMPACTION, JOB, POD, STATEFUL_SET, STORE, STORE_QUEUE
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.refusals import LASTING_COUNT, lasting_delay
+from support.kube.compaction_harness import CompactionHarness
 from support.kube.operator_harness import NAMESPACE, SHOP, store, storequeue
-from unit.operator.reconcile.test_compaction import CompactionHarness
 
 pytestmark = pytest.mark.slow
 

@@ -17,15 +17,11 @@ from forebay_operator.kube.kinds import NETWORK_POLICY, POD, SECRET, SHOVEL, STA
 from forebay_operator.permissions import PERMISSIONS
 from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.secret_store import secret_bytes
-from support.kube.operator_harness import conduitnode, outfeed, resource, spill, store
+from support.kube.operator_harness import conduitnode, outfeed, spill, store
+from support.kube.store_readers import SOURCE, shovel
 
 MOVER = Key("Shovel", "news", "mover")
 PRINCIPAL = "mover.shovel.news.client.forebay"
-SOURCE = {"conduit": {"name": "press", "subscription": "all", "create": {"uri": "/plant/**"}}}
-
-
-def shovel(**spec):
-    return resource("Shovel", "mover", **{"source": SOURCE, "destination": {"store": {"name": "shop"}}, **spec})
 
 
 @pytest.fixture

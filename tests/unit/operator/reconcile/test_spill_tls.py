@@ -8,8 +8,8 @@ from forebay.runtime import Degradation
 from forebay.spill.redis.address import parse_url
 from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import OUTFEED, POD, SECRET, SERVICE, SPILL, STATEFUL_SET
+from support.kube.listed_clients import applied
 from support.kube.operator_harness import OperatorHarness, outfeed, spill
-from unit.operator.reconcile.test_listed_clients import applied
 
 PLAIN, TLS = 6379, 6380
 DAY = 86_400

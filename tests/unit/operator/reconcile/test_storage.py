@@ -3,7 +3,7 @@ import pytest
 from forebay.api.container_resources import parse_quantity
 from forebay_operator.errors import ForbiddenError, InvalidError, PendingError
 from forebay_operator.kube.kinds import OUTFEED, SPILL, STATEFUL_SET, VOLUME_CLAIM
-from forebay_operator.reconcile.storage import resize_claims, template_size
+from forebay_operator.reconcile.storage import find_claims, resize_claims, template_size
 from support.kube.fake_kube import merged
 from support.kube.operator_harness import OperatorHarness, outfeed, spill
 from support.kube.operator_objects import find_one, objects_of_store, settings, store
@@ -16,6 +16,7 @@ async def env():
     world.apply(spill(), outfeed())
     await world.settle()
     put_claim(world, "data-hub-outfeed-0", "20Gi")
+    await world.verify()
     world.kube.writes.clear()
     return world
 
@@ -179,12 +180,16 @@ async def test_an_expansion_that_succeeded_in_part_can_be_undone():
     put_claim(harness, "data-shop-store-1", "20Gi")
     body = find_one(objects_of_store(store(mirrors=1)), "StatefulSet")
     body["metadata"]["namespace"] = "news"
-    assert await resize_claims(harness.world, body) == []
+    claims, _ = await find_claims(harness.world, body)
+    assert len(claims) == 2
+    assert await resize_claims(harness.world, body, claims) == []
 
 
 async def test_a_refused_expansion_of_a_spill_is_reported_and_can_be_undone():
     harness = OperatorHarness()
     put_claim(harness, "data-main-valkey-0", "8Gi")
+    harness.apply(spill(managed={"storage": "8GiB"}))
+    await harness.settle()
     refuse_expansion(harness)
     for size, expected in (("16GiB", ("True", "StorageNotResizable")), ("8GiB", ("False", "AsExpected"))):
         harness.apply(spill(managed={"storage": size}))

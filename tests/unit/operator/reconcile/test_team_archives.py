@@ -5,9 +5,9 @@ import pytest
 from forebay.pb.store.v1.store_pb2 import QueueStatus
 from forebay_operator.conditions.common import find_condition
 from forebay_operator.queue import Depth, Key
+from support.kube.compaction_harness import CompactionHarness
 from support.kube.operator_harness import resource, store, storequeue
-from unit.operator.reconcile.test_compaction import CompactionHarness
-from unit.operator.reconcile.test_teams import GRANT, child
+from support.kube.teams import GRANT, child
 
 TARGET = {"kind": "Store", "name": "shop", "namespace": "news"}
 OTHER_GRANT = {"namespace": "blue", "virtualHost": "blue", "names": ["*"]}

@@ -9,15 +9,11 @@ from forebay_operator.configuration import encoding
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import SECRET, STORE
 from support.kube.operator_harness import OperatorHarness, resource, secret, store, storequeue
+from support.kube.teams import GRANT, child
 
-GRANT = {"namespace": "red", "names": ["red.*"], "read": ["events"]}
 JOBS = "red.jobs.red.forebay-team"
 PASSWORD = {"secretRef": {"name": "login", "key": "password"}}
 MISSING_TLS = {"secretRef": {"name": "absent"}}
-
-
-def child(kind, name, namespace="red", **spec):
-    return resource(kind, name, namespace, **{"storeRef": {"name": "shop", "namespace": "news"}, **spec})
 
 
 class TeamHarness(OperatorHarness):

@@ -102,13 +102,17 @@ async def test_service_that_loses_the_race_for_the_record_tries_again_at_once():
 
 
 async def test_many_unused_volumes_cost_few_requests(renamed):
+    async def count_requests():
+        before = renamed.kube.transfers[VOLUME_CLAIM.plural]
+        await renamed.verify()
+        return renamed.kube.transfers[VOLUME_CLAIM.plural] - before
+
+    with_one_volume = await count_requests()
     record = renamed.kube.get(SECRET, RECORD)
     for number in range(50):
         put_claim(renamed, f"job{number}")
         record["metadata"]["ownerReferences"].append({"name": f"data-job{number}-store-0"})
     renamed.kube.put(record)
     renamed.clock.advance(60)  # A changed message is throttled.
-    before = renamed.kube.transfers[VOLUME_CLAIM.plural]
-    await renamed.verify()
+    assert await count_requests() - with_one_volume < MAX_REPORTED
     assert "data-job0-store-0" in warning(renamed)
-    assert renamed.kube.transfers[VOLUME_CLAIM.plural] - before < 3 * MAX_REPORTED

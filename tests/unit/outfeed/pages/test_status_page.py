@@ -145,7 +145,7 @@ async def test_status_page_escapes_html_in_peer_replies(harness, page, fake_conn
 async def test_html_status_page_limits_the_number_of_refusal_texts(harness, page, fake_connections):
     await harness.add("west")
     for letter in "abcdefghijklmnopq":
-        harness.peers["west"].feed.replies.add(Outcome.REJECTED, f"439 {letter}", 1)
+        harness.peers["west"].feed.settler.replies.add(Outcome.REJECTED, f"439 {letter}", 1)
     text = await render(page)
     assert len(ParsedPage(text).rows("Refusals")) == TOP_REFUSALS
 

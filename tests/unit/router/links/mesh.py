@@ -10,7 +10,7 @@ from forebay.router.processes import ProcessTable
 from forebay.router.settings import RouterSettings
 from forebay.router.switch import Switch
 from support.common.fake_clock import FakeClock
-from unit.router.links.test_neighbors import Link
+from support.router.memory_links import Link
 
 SUSPECT, DOWN, FORGOTTEN = 1.0, 10.0, 86_400.0
 """Seconds of a cut that the link survives, after which it is down, and that exceed every timeout."""

@@ -7,8 +7,8 @@ import pytest
 
 from forebay.protocols.router.skal import ALARM_LINK_DOWN, ALARM_PROCESS_CRASHED
 from support.common.environment import SCALE
+from support.router.memory_links import Link
 from unit.router.links.mesh import DOWN, FORGOTTEN, SUSPECT, FakeProcess, Mesh
-from unit.router.links.test_neighbors import Link
 
 REPLICAS = [0, 1, 2]
 PAIRS = [(0, 1), (0, 2), (1, 2), (2, 3)]

@@ -9,7 +9,7 @@ from forebay.protocols.router.skal import ALARM_RECIPIENT_STALLED
 from forebay.router import alarm_board
 from forebay.router.registry import ThreadRecord
 from support.common.fake_clock import FakeClock
-from unit.router.links.test_neighbors import Link, Router, settle
+from support.router.memory_links import Link, Router, settle
 from unit.router.switches import attach
 
 SUSPECT, DOWN, FORGOTTEN = 1.0, 10.0, 86_400.0

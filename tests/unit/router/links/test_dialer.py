@@ -8,7 +8,7 @@ from forebay.router.links.neighbors import LinkState
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.runtime import BackoffSettings, Supervisor
 from support.common.fake_clock import FakeClock, settle
-from unit.router.links.test_neighbors import Router
+from support.router.memory_links import Router
 
 MAX_BACKOFF = 1.6
 

@@ -2,71 +2,19 @@
 
 from contextlib import nullcontext
 from dataclasses import replace
-from itertools import count
 
 import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import REPLY, REQUEST
-from forebay.router.links.neighbors import LinkState, NeighborTable
-from forebay.router.links.settings import DomainRule, LinksSettings
-from forebay.router.links.window import RetrySettings
+from forebay.router.links.neighbors import LinkState
+from forebay.router.links.settings import DomainRule
 from forebay.router.registry import ThreadRecord
-from forebay.router.settings import OutletLimits, RouterSettings
-from forebay.router.switch import Switch
+from forebay.router.settings import RouterSettings
 from forebay.runtime import AlreadyExistsError, InvalidArgumentError, PermissionDeniedError
 from support.common.fake_clock import FakeClock
+from support.router.memory_links import NUMBERS, Link, Router, settle
 from unit.router.switches import attach, parcel, signal
-
-INCARNATIONS = count(1)
-NUMBERS = count(1)
-
-
-class Router:
-    """A switch with a neighbor table. Evicted threads are recorded."""
-
-    def __init__(self, name, domain, clock):
-        self.clock = clock
-        self.evicted = []
-        limits = OutletLimits(high=1000, low=500, response=20)
-        self.switch = Switch(RouterSettings(router=name, domain=domain, grace=0.0, outlets=limits), clock)
-        settings = LinksSettings(retry=RetrySettings(attempts=3, interval=1.0))
-        self.neighbors = NeighborTable(self.switch, settings, self, next(INCARNATIONS))
-
-    def evict(self, entry, problem):
-        self.switch.remove_thread(entry.name, entry.outlet)
-        self.evicted.append((entry.name, bool(problem)))
-
-    def has_returned(self, alarm, clock_lead_ms):
-        return False
-
-
-class Link:
-    """A stream between two routers that can drop frames."""
-
-    def __init__(self, caller, called, cost=1):
-        self.clock = caller.clock
-        number = next(NUMBERS)
-        self.there = called.neighbors.open(caller.neighbors.hello(number, cost), ())
-        answer = called.neighbors.hello(number, cost)
-        self.here = caller.neighbors.open(answer, None)
-        self.ends = ((caller, self.here), (called, self.there))
-        self.number = number
-
-    def pump(self, lose=lambda request: False):
-        """Transfer frames in both directions until none are left."""
-        moved = True
-        while moved:
-            moved = False
-            for sender, receiver in ((self.here, self.there), (self.there, self.here)):
-                while (request := sender.take(self.clock.monotonic())) is not None:
-                    moved = True
-                    if not lose(request):
-                        receiver.handle(pb.LinkRequest.FromString(request.SerializeToString()), self.clock.monotonic())
-
-    def cut(self):
-        for router, neighbor in self.ends:
-            router.neighbors.lost(neighbor, self.number)
 
 
 @pytest.fixture
@@ -77,12 +25,6 @@ def clock():
 @pytest.fixture
 def make_router(clock):
     return lambda name, domain: Router(name, domain, clock)
-
-
-def settle(*links):
-    for _ in range(4):
-        for link in links:
-            link.pump()
 
 
 def test_routers_of_a_domain_know_all_its_threads(make_router):

@@ -7,37 +7,16 @@ import pytest
 from forebay.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive import frontiers
-from forebay_spark.archive.delta.ledger import DeltaLedger
 from forebay_spark.archive.delta.rewrites import Replacement
 from forebay_spark.archive.destination import Destination
-from forebay_spark.archive.job import rounds
 from forebay_spark.archive.parquet_archive import ParquetLedger
 from forebay_spark.runtime.locations import Location
-from support.spark.archives import committed_bodies, run_archive
-from support.spark.fake_route import FakeRoute
+from support.spark import archived_store
+from support.spark.archived_store import BODIES, LEDGERS, archive
+from support.spark.archives import committed_bodies
 from support.spark.jobs import run_job
-from support.store.calls import numbered
-from support.store.socketless import SocketlessStore
 
-BODIES = numbered(4)
-LEDGERS = {"parquet": ParquetLedger, "delta": DeltaLedger}
-
-
-@pytest.fixture
-async def store(tmp_path_factory, monkeypatch):
-    store = SocketlessStore(tmp_path_factory.mktemp("store"))
-    store.add("StoreQueue", "orders")
-    monkeypatch.setattr(rounds, "POLL_SECONDS", 0.005)
-    route = FakeRoute(store)
-    monkeypatch.setattr(Store, "connect", lambda *_: Store(route))
-    async with store.running():
-        await store.publish(*(pb.Message(address="orders", body=body) for body in BODIES))
-        yield store
-
-
-async def archive(output, kind, *options):
-    arguments = "--store", "127.0.0.1:1", "--queue", "orders", "--output", output, "--format", kind
-    return await asyncio.to_thread(run_archive, *arguments, *options)
+store = archived_store.store
 
 
 def fail(*_, **__):

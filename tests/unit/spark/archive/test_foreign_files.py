@@ -12,17 +12,16 @@ import pytest
 from deltalake import DeltaTable
 
 from forebay_spark.archive.delta.actions import logged_path
-from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.delta.properties import RETENTION_PROPERTY
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import DataFile
 from forebay_spark.archive.maintenance import vacuum as delta_vacuum
-from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.archive.table import table_files
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY, create_with_rows, row
 from support.spark.archives import committed_bodies, committed_files
+from support.spark.maintenance import maintain
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
 
@@ -30,10 +29,6 @@ pytestmark = pytest.mark.usefixtures("without_syncs")
 @pytest.fixture
 def table(tmp_path):
     return Destination.open(Location.of(tmp_path), None)
-
-
-def maintain(table, *queues):
-    Maintenance(table, DeltaLog(table), queues).run(lambda _: None, lambda: False)
 
 
 def rename_file(root, name):

@@ -10,9 +10,9 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.gaps import MAX_GAPS, Gap, append_gap
 from forebay_spark.archive.job.reporting import to_progress
+from support.spark.archived_store import BODIES, LEDGERS, archive, store
 from support.spark.archives import committed_bodies, run_archive
 from support.spark.jobs import run_job
-from unit.spark.archive.test_archiver import BODIES, LEDGERS, archive, store
 
 __all__ = ["store"]
 

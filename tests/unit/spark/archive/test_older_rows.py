@@ -1,6 +1,5 @@
 """`delete_rows` reports the rows that are older than a column of its condition."""
 
-import json
 import re
 from pathlib import Path
 
@@ -21,30 +20,10 @@ from forebay_spark.jobs.backfill import backfill
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row
 from support.spark.archives import committed_files, table_rows
+from support.spark.evolved_tables import FIRST, SECOND, create, order
 from support.spark.shared_tables import maintain
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
-
-FIRST = "n INT, buyer STRUCT<age: INT>, lines ARRAY<STRUCT<sku: INT>>"
-SECOND = "Customer INT, buyer STRUCT<age: INT, id: INT>, lines ARRAY<STRUCT<sku: INT, owner: INT>>"
-
-
-def order(position, customer):
-    document = {
-        "n": 1,
-        "Customer": customer,
-        "buyer": {"age": 1, "id": customer},
-        "lines": [{"sku": 1, "owner": customer}],
-    }
-    return row(position, body=json.dumps(document).encode(), **document)
-
-
-def create(path, rows, first, *later):
-    table = Destination.open(Location.of(path), None)
-    create_with_rows(table, *([each] for each in rows), columns=parse_schema(first) if first else ())
-    for schema in filter(None, (first, *later)):
-        apply_options(table, DeltaLog(table), TableOptions(BodySchema(parse_schema(schema))), ["orders"])
-    return table
 
 
 @pytest.mark.parametrize(

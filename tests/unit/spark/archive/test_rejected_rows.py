@@ -24,7 +24,7 @@ from forebay_spark.archive.table import EVENT_TIME_PROPERTY, SCHEMA_PROPERTY
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row
-from unit.spark.archive.test_foreign_files import maintain
+from support.spark.maintenance import maintain
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
 

@@ -8,8 +8,8 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.connector.connection import StoreEndpoint
 from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.replay.tasks import Replay
+from support.spark.archived_store import BODIES, LEDGERS, archive, store
 from support.spark.archives import committed_bodies, committed_files, read_file, replay_marks
-from unit.spark.archive.test_archiver import BODIES, LEDGERS, archive, store
 
 __all__ = ["store"]
 

@@ -10,7 +10,7 @@ from forebay.store.access.patterns import compile_pattern, matches, matches_with
 from forebay.store.access.principal import Permission
 from forebay.store.access.scope import Scope
 from forebay.util.topic_filters import covers, intersection
-from unit.store.access.test_users import PASSWORD, read
+from support.store.users import PASSWORD, read
 
 WRITE, READ = Permission.WRITE, Permission.READ
 TOPICS = [each for size in (1, 2, 3) for each in product("abc", repeat=size)]

@@ -12,7 +12,7 @@ from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.grpc_callers import SERVICE, GrpcCallers
 from forebay.store.access.principal import UNRESTRICTED
 from support.common.fake_clock import FakeClock
-from unit.store.access.test_users import PASSWORD, read
+from support.store.users import PASSWORD, read
 
 RULES = AccessRule(principal="kubectl"), AccessRule(principal="pods")
 GET = f"{SERVICE}/Get"

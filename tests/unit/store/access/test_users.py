@@ -6,30 +6,14 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError, UnauthenticatedError
 from forebay.runtime.network.address import Address
-from forebay.runtime.security.secret import Secret
 from forebay.store.access.authenticator import FREE_GUESSES, GUESS_SECONDS, Authenticator
 from forebay.store.access.principal import Permission
-from forebay.store.access.users import Users
 from support.common.certificate_authority import CertificateAuthority
+from support.store.users import PASSWORD, SOURCE, read
 
-SOURCE = {"secretRef": {"name": "login", "key": "value"}}
-PASSWORD = {"passwordFrom": SOURCE}
 LOCAL, REMOTE = Address("127.0.0.1", 1), Address("192.0.2.1", 1)
-
-
-def manifest(kind, name, spec):
-    metadata = {"name": name, "namespace": "default"}
-    return {"apiVersion": "forebay.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec}
-
-
-def read(value="right\n", check_certificate=lambda name: None, earlier=None, **specs):
-    users = [manifest("StoreUser", name, {"storeRef": {"name": "main"}} | spec) for name, spec in specs.items()]
-    stores = [manifest("Store", name, {}) for name in ("main", "other")]
-    document = ConfigDocument(1, (*stores, *users), {"default/login": {"value": Secret(value)}})
-    return (earlier or Users()).updated(document, ("default", "main"), check_certificate)
 
 
 class Logins(Authenticator):

@@ -19,8 +19,8 @@ from forebay.store.policies.policy_set import PolicySet
 from support.common.fake_clock import FakeClock, settle
 from support.store.broker import BrokerHarness
 from support.store.hub import REJECT, RecordingConsumer, queue
+from support.store.policies import policies
 from support.store.socketless import SocketlessStore
-from unit.store.queueing.test_claim_protection import policies
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.broker.route_owners import Access
 from support.store.broker import FakeUser
-from unit.store.broker.test_set_aside import TO_FANOUT, core, idle, reject, set_aside, subscribe, until
+from support.store.rejecting_broker import TO_FANOUT, core, idle, reject, set_aside, subscribe, until
 
 __all__ = ["core"]
 

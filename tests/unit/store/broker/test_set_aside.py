@@ -6,7 +6,6 @@ from dataclasses import replace
 import pytest
 
 from forebay.api.v1alpha1 import StorePolicySpec
-from forebay.msgstore.bodies import slab_index
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.store.broker import arguments
@@ -16,56 +15,15 @@ from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing import shedding
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, queue_for
 from forebay.store.queueing.spec import QueueSpec
-from support.common.eventually import eventually
-from support.common.fake_clock import FakeClock
-from support.store.broker import BrokerHarness, FakeUser
-from support.store.hub import CONFIRMED, REFUSED, REJECT, RecordingConsumer, queue
-from support.store.moves import RecordingDisk
+from support.store import rejecting_broker
+from support.store.broker import FakeUser
+from support.store.hub import REFUSED, REJECT, RecordingConsumer, queue
+from support.store.rejecting_broker import TO_FANOUT, idle, reject, set_aside, subscribe, until
 
 BODIES = [b"%d" % number for number in range(6)]
-TO_FANOUT = {"x-dead-letter-exchange": "amq.fanout"}
 FULL = {"x-max-length": 2, "x-overflow": "reject-publish"}
 
-
-@pytest.fixture
-async def core(monkeypatch):
-    monkeypatch.setattr(slab_index, "SHARDS", 4)  # It makes the recoveries cheap.
-    monkeypatch.setattr(slab_index, "_SHARD_MASK", 3)
-    core = BrokerHarness(FakeClock())
-    core.disk = RecordingDisk(limit=100 << 20)
-    await core.open()
-    yield core
-    await core.close()
-
-
-async def subscribe(core, name, settings=None):
-    await core.declare(name, settings)
-    await core.session().bind(pb.Binding(exchange="amq.fanout", destination=name))
-
-
-async def until(core, condition):
-    async def holds():
-        await core.pass_time(0.01)
-        return condition()
-
-    await eventually(holds, every=0.001)
-
-
-async def idle(core, name="jobs"):
-    await until(core, lambda: not core.status(name).dead_letters_pending)
-    await core.hub.flush()
-
-
-async def reject(core, *bodies, name="jobs"):
-    assert await core.publish(name, *bodies, exchange="") == [CONFIRMED] * len(bodies)
-    consumer = RecordingConsumer(core.hub, name, credit=len(bodies))
-    await consumer.deliveries(len(bodies))
-    consumer.settle(1, len(bodies), REJECT)
-    consumer.close()
-
-
-async def set_aside(core, name=SET_ASIDE):
-    return [each.message.body for each in (await core.session().inspect(name).browse(0, 1000)).deliveries]
+core = rejecting_broker.core
 
 
 async def free(core, size):

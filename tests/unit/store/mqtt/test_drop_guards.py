@@ -15,10 +15,9 @@ from forebay.store.mqtt.wire.fields import string, with_length
 from forebay.store.mqtt.wire.packets import DISCONNECT, PUBACK, RETAIN
 from support.common.fake_clock import settle
 from support.store.broker import FakeUser
+from support.store.mqtt_groups import GROUP, QUEUE, unsubscribe
+from support.store.mqtt_limits import Device, ShopUser, bind_small_queue, bodies, publish, trim
 from unit.store.mqtt.peers import FIRST, QOS_1, TOPIC, configure, connect, subscriber
-from unit.store.mqtt.test_full_backlogs import ShopUser, bodies, publish, trim
-from unit.store.mqtt.test_refusals import Device, bind_small_queue
-from unit.store.mqtt.test_shared_groups import GROUP, QUEUE, unsubscribe
 
 
 async def assert_not_acknowledged(core, peer):

@@ -12,27 +12,11 @@ from forebay.store.mqtt.backlogs.offline_backlogs import OfflineBacklogs
 from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.packets import DISCONNECT, PUBACK, PUBREL, RETAIN
 from support.store.broker import FakeUser
+from support.store.mqtt_limits import ShopUser, bodies, leave_memory, publish, trim
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, subscriber
 
 TRIM = BacklogOverflow.TRIM_OFFLINE
 BLOCK = BacklogOverflow.BLOCK_PUBLISHERS
-
-
-def leave_memory(core, size):
-    """Shrink the budget so that this many bytes of it are free."""
-    memory = core.broker.memory
-    shares = replace(core.broker.shares, budget=memory.size - memory.free + size, mqtt_weight=1)
-    memory.shares = lambda: shares
-
-
-def bodies(count):
-    return [b"%050d" % number for number in range(count)]
-
-
-async def publish(core, topic, *contents):
-    outcomes = await core.publish(topic, *contents)
-    await core.mqtt.sessions.dispatcher.catch_up()
-    return set(outcomes)
 
 
 @pytest.mark.parametrize("resource", ["disk", "memory"])
@@ -104,12 +88,6 @@ async def test_retained_messages_may_take_the_free_memory_and_return_it(core):
 def session_of(core, name):
     (session,) = (each for key, each in core.mqtt.sessions.by_key.items() if key.client_id == name)
     return session
-
-
-async def trim(core):
-    """Return the number of messages that offline sessions have lost."""
-    await core.mqtt.sessions.dispatcher.trimmer.run()
-    return core.mqtt.context.drops["offline-limit"]
 
 
 @pytest.mark.parametrize("restarts", [[True], [False], [False, True]])
@@ -195,13 +173,6 @@ async def test_only_offline_backlogs_that_may_be_trimmed_give_way_on_a_full_disk
     if backlogs.may_drop("/"):
         await backlogs.free("/", lambda: backlogs.sizes()["/"] * 15 // 100)
         assert 15 <= await trim(core) <= 25
-
-
-class ShopUser(FakeUser):
-    default_host = "shop"
-
-    def may_enter(self, host):
-        return host == "shop"
 
 
 async def test_trimming_spares_the_larger_offline_backlog_of_another_tenant(core):

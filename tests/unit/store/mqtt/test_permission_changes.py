@@ -2,50 +2,19 @@
 
 import pytest
 
-from forebay.api.v1alpha1.storeuser import StoreUserSpec
-from forebay.runtime.errors import UnauthenticatedError
-from forebay.store.access.user import LoginSettings, User
 from forebay.store.mqtt import server
 from forebay.store.mqtt.backlogs.feed import FEED_BYTES
-from forebay.store.mqtt.server import MqttServer
 from forebay.store.mqtt.wire.packets import DISCONNECT, RETAIN
+from support.store import mqtt_permissions
+from support.store.mqtt_permissions import review, user
 from unit.store.mqtt.peers import QOS_1, configure, connect, subscriber
 
-
-@pytest.fixture(autouse=True)
-def users(monkeypatch):
-    """The versions of the user, of which the last applies. The connections themselves are unrestricted."""
-
-    def find(_server, client):
-        if not versions:
-            raise UnauthenticatedError("no such user")
-        return versions[-1].for_client(client.client_id)
-
-    versions = []
-    monkeypatch.setattr(MqttServer, "_permissions", find)
-    return versions
-
-
-def user(*filters, deny=(), read=".*"):
-    topics = [{"exchange": "amq.topic", "read": read, "write": ".*"}]
-    spec = {
-        "storeRef": {"name": "main"},
-        "certificateName": "guest",
-        "permissions": [{"mqtt": [{"subscribe": list(filters), "deny": list(deny)}], "topics": topics}],
-    }
-    return User("guest", StoreUserSpec.model_validate(spec), LoginSettings())
+users = mqtt_permissions.users
 
 
 async def go_offline(core, names):
     for name in names:
         (await subscriber(core, name=name, pattern="#")).send(DISCONNECT)
-
-
-async def review(core):
-    await core.mqtt.open()
-    await core.mqtt.sessions.dispatcher.catch_up()
-    for session in core.mqtt.sessions.by_key.values():
-        core.mqtt.sessions.subscriptions.review(session)
 
 
 @pytest.mark.parametrize("filters", [("all/#", "news/#"), ("all/+",)])

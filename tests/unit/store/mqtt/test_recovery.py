@@ -11,8 +11,8 @@ from forebay.store.mqtt.wire.fields import string
 from forebay.store.mqtt.wire.messages import Publication
 from forebay.store.mqtt.wire.packets import DISCONNECT, RETAIN, SUBACK, SUBSCRIBE
 from support.store.hub import restart_quickly
+from support.store.mqtt_permissions import review, user, users  # noqa: F401 - a fixture
 from unit.store.mqtt.peers import FIRST, QOS_1, configure, connect, limited_subscriber, subscriber
-from unit.store.mqtt.test_permission_changes import review, user, users  # noqa: F401 - a fixture
 
 NO_LOCAL = 4
 BODIES = [b"%d" % number for number in range(8)]

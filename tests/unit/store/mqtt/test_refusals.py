@@ -6,19 +6,9 @@ from forebay.runtime.errors import PermissionDeniedError
 from forebay.store.mqtt.connections import refused
 from forebay.store.mqtt.wire.fields import string, with_length
 from forebay.store.mqtt.wire.packets import DUP, PUBACK, PUBLISH, PUBREC, RETAIN
-from forebay.store.queueing.publishing.topology import Binding
 from support.store.broker import FakeUser
+from support.store.mqtt_limits import Device, bind_small_queue
 from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, configure, connect, subscriber
-
-
-class Device(FakeUser):
-    def may_use_topic(self, permission, exchange, routing_key):
-        return routing_key == "orders"
-
-
-async def bind_small_queue(core, **arguments):
-    await core.declare("small", {f"x-{name.replace('_', '-')}": value for name, value in arguments.items()})
-    core.broker.topology.bind(Binding("amq.topic", "small", "orders"))
 
 
 @pytest.mark.parametrize(("head", "reply"), [(QOS_1, PUBACK), (QOS_2, PUBREC)])

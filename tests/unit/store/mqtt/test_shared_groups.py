@@ -4,17 +4,12 @@ from datetime import timedelta
 
 import pytest
 
-from forebay.store.mqtt.wire.fields import string
-from forebay.store.mqtt.wire.packets import DISCONNECT, UNSUBACK, UNSUBSCRIBE
+from forebay.store.mqtt.wire.packets import DISCONNECT
 from support.common.fake_clock import settle
-from unit.store.mqtt.peers import FIRST, configure, connect, limited_subscriber, subscriber
+from support.store.mqtt_groups import GROUP, QUEUE, unsubscribe
+from unit.store.mqtt.peers import configure, connect, limited_subscriber, subscriber
 
-GROUP, QUEUE = "$share/g/jobs", "amq.share.g/jobs"
 JOBS = [b"%d" % number for number in range(6)]
-
-
-async def unsubscribe(member):
-    assert await member.call(UNSUBSCRIBE, FIRST + string(GROUP)) == (UNSUBACK, FIRST)
 
 
 async def test_returning_workers_each_take_one_window_of_the_backlog(core):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from unit.store.queueing.test_reservations import fleet as fleet
+from support.store.worker_fleet import fleet as fleet
 
 
 @pytest.mark.parametrize("spec", [{}, {"single_active_consumer": True}, {"delivery_limit": 2}], ids=str)

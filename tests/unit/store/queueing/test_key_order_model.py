@@ -10,8 +10,8 @@ from forebay.store.queueing.delivery import key_order, parked_messages, waiting_
 from forebay.store.queueing.delivery.key_order import KeyOrderedQueue
 from support.common.environment import examples
 from support.store.backing_queues import ALL, contents, deliveries, seqs
+from support.store.variable_queue_machine import VariableQueueMachine
 from unit.store.backing.small_sizes import shrink
-from unit.store.backing.test_variable_queue_model import VariableQueueMachine
 
 SETTINGS = st.sampled_from(["address", "address", "header:user", ""])
 ADDRESSES = "aaababcaadaaabba"

@@ -5,95 +5,16 @@ import pytest
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.jobs import MAX_NAMED_JOBS
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
-from forebay.store.backing.incarnation import renew_after_restore
 from forebay.store.grpc.servicer import check_start
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.delivery.reservations import RESERVATION_SECONDS
 from forebay.store.queueing.delivery.unowned import FIRST_WORKER_SECONDS
-from support.common.fake_clock import FakeClock
-from support.common.power_loss import PowerLossDisk
+from support.store import worker_fleet
 from support.store.hub import REQUEUE
-from support.store.stepped_worker import SteppedWorker
-from unit.store.queueing.test_ordering_keys import Queues, jobs
+from support.store.ordered_queues import jobs
+from support.store.worker_fleet import BREAKS
 
-BREAKS = ["cut", "unnoticed cut", "restart", "crash"]
-
-
-class Fleet(Queues):
-    """A queue and its workers."""
-
-    def __init__(self):
-        super().__init__(PowerLossDisk(), FakeClock())
-        self.workers = []
-
-    async def begin(self, names, prefetch=10, **spec):
-        """Open the queue, publish, and return the first worker."""
-        await self.open(jobs(**spec))
-        await self.send(names)
-        return await self.add(prefetch)
-
-    async def add(self, prefetch=10, **start):
-        self.workers.append(SteppedWorker(self, prefetch, **start))
-        await self.run()
-        return self.workers[-1]
-
-    async def run(self, seconds=0.0):
-        """Let time pass, and continue until nothing changes."""
-        await self._come_to_rest()
-        if seconds:
-            await self.pass_time(seconds)
-            await self._come_to_rest()
-
-    async def _come_to_rest(self):
-        live, before = self.jobs.live, None
-        while before != (before := self.status("jobs").counters):
-            if live.core.backing.cold:
-                await live.core.backing.warm()
-                live.dispatcher.serve()
-                before = None
-            await live.committed()
-            live.dispatcher.run_timers()
-            for worker in self.workers:
-                worker.exchange()
-
-    async def interrupt(self, how, disk=None):
-        """Break all streams. A crash returns to `disk`, if there is one."""
-        for worker in self.workers:
-            if worker.session:
-                worker.cut(is_noticed=how in ("cut", "restart"))
-        if disk:
-            await self.lose_power(disk)
-        elif how in ("restart", "crash"):
-            await self.restart(clean=how == "restart")
-
-    def snapshot(self):
-        with self.disk.lock:
-            copy = self.disk.after_power_loss()
-            self.disk.crashed = False
-        return copy
-
-    async def restore(self, snapshot):
-        await self.interrupt("crash", snapshot)
-        backing = self.jobs.live.core.backing
-        renew_after_restore(backing.mark, backing.marks())
-        await self.jobs.live.committed()
-        await self.reopen()
-
-    async def reconnect(self, *workers):
-        for worker in workers:
-            worker.connect()
-            await self.run()
-
-    @property
-    def left(self):
-        return self.status("jobs").messages
-
-
-@pytest.fixture
-async def fleet():
-    fleet = Fleet()
-    yield fleet
-    await fleet.close()
+fleet = worker_fleet.fleet
 
 
 @pytest.mark.slow_except("{'delivery_limit': 1}-restart", "{'ordering_key': '', 'max_priority': 2}-crash")

@@ -17,9 +17,9 @@ from forebay.store.queueing.delivery.backoff import MAX_SECONDS
 from forebay.store.queueing.delivery.reservations import RESERVATION_SECONDS
 from support.common.environment import SCALE
 from support.store.hub import queue
+from support.store.ordered_queues import jobs
+from support.store.worker_fleet import BREAKS, Fleet
 from support.suite.cases import long_except
-from unit.store.queueing.test_ordering_keys import jobs
-from unit.store.queueing.test_reservations import BREAKS, Fleet
 
 STEPS = 60
 TTL_SECONDS = (4, 8, 30)

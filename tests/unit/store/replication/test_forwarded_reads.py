@@ -6,6 +6,7 @@ from types import SimpleNamespace
 import grpc
 import pytest
 
+from forebay.runtime.grpc.intercepted_channel import with_plain_streams
 from forebay.store.replication.mirror import forwarding
 from forebay.store.replication.mirror.forwarding import CONSUME, Forwarder
 from forebay.store.replication.mirror.referrals import Referrals
@@ -49,7 +50,8 @@ async def primary(monkeypatch):
 
             return invoke
 
-        upstream = SimpleNamespace(get=lambda: SimpleNamespace(stream_stream=stream_stream))
+        # `ClientChannel.get` wraps its channel in the same way.
+        upstream = SimpleNamespace(get=lambda: with_plain_streams(SimpleNamespace(stream_stream=stream_stream)))
         forwarder = Forwarder("mirror", lambda _: upstream, Referrals("mirror", str, str, int))
         forwarder.set_primary("primary")
         details = SimpleNamespace(method=CONSUME, invocation_metadata=())

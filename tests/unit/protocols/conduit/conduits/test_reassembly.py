@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.protocols.conduit.conduits.reassembly import Reassembly
-from unit.protocols.conduit.wire.test_fragments import BITS, PAYLOAD, fragments
+from support.conduit.fragments import BITS, PAYLOAD, fragments
 
 TIMEOUT = 3.0
 

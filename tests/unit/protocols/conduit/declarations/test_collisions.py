@@ -1,21 +1,12 @@
 """Resource IDs that nodes chose for different URIs before they connected."""
 
-from binascii import crc32
-
 import pytest
 
-from forebay.protocols.conduit.declarations.resources import CHOSEN_RIDS, RESERVED_RIDS, ResourceTable
+from forebay.protocols.conduit.declarations.resources import RESERVED_RIDS, ResourceTable
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
+from support.conduit.collisions import colliding
 from support.conduit.simulated_network import Impairments, SimNet
 from unit.protocols.conduit.declarations.programs import ALL_AGREED, Program
-
-
-def colliding():
-    seen = {}
-    for uri in (f"/fleet/robot-{number}/pose" for number in range(10_000)):
-        if (other := seen.setdefault(crc32(uri.encode()) % CHOSEN_RIDS, uri)) != uri:
-            return other, uri
-    raise AssertionError
 
 
 def star(net, count, offers=ALL_AGREED):

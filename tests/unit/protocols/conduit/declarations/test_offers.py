@@ -5,9 +5,9 @@ import pytest
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.wire.messages import SubscriptionMode
+from support.conduit.collisions import colliding
 from support.conduit.simulated_network import Impairments, SimNet
 from unit.protocols.conduit.declarations.programs import Program
-from unit.protocols.conduit.declarations.test_collisions import colliding
 
 
 def node(net, name, lease=20.0, **options):

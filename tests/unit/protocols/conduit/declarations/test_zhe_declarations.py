@@ -3,10 +3,10 @@
 import pytest
 
 from forebay.protocols.conduit.session.problems import ProblemKind
+from support.conduit.collisions import colliding
 from support.conduit.fake_zhe import FakeZhe
 from support.conduit.simulated_network import SimNet
 from unit.protocols.conduit.declarations.programs import Program
-from unit.protocols.conduit.declarations.test_collisions import colliding
 
 
 @pytest.fixture

@@ -11,8 +11,8 @@ from forebay.protocols.conduit.wire.authentication import OVERHEAD
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.extras import Extra, Extras
 from forebay.protocols.conduit.wire.messages import VERSION, Close, KeepAlive, Open
+from support.conduit.lossy_nodes import JITTER, LOSSES, wait_for_subscribers
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
-from unit.protocols.conduit.node.test_reliability import JITTER, LOSSES, wait_for_subscribers
 
 RID = 7
 OLD, NEW = b"old-secret-old-secret", b"new-secret-new-secret"

@@ -11,14 +11,14 @@ from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.extras import Extra, Extras
 from forebay.protocols.conduit.wire.messages import Fragment
 from support.common.environment import SCALE
-from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
-from unit.protocols.conduit.node.test_reliability import (
+from support.conduit.lossy_nodes import (
     JITTER,
     LOSSES,
     NearWrapRandom,
     connect_all,
     wait_for_subscribers,
 )
+from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 
 pytestmark = pytest.mark.slow
 

@@ -17,9 +17,9 @@ from forebay.protocols.conduit.wire.extras import Extra, Extras, extras_property
 from forebay.protocols.conduit.wire.header import EXTENSION_IDS
 from forebay.protocols.conduit.wire.messages import VERSION, Data, Declare, Fragment, Open, Synch, WriteData
 from support.common.environment import SCALE, examples
+from support.conduit.lossy_nodes import wait_for_subscribers
+from support.conduit.malformed import fuzzed
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
-from unit.protocols.conduit.node.test_reliability import wait_for_subscribers
-from unit.protocols.conduit.wire.test_malformed import fuzzed
 
 RID, REFUSED = 7, 9
 KEY = b"0123456789abcdef"

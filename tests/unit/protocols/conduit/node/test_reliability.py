@@ -1,29 +1,16 @@
 """Reliable samples arrive once and in order despite loss, duplication and reordering."""
 
-from random import Random
-
 import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from support.common.environment import SCALE, examples
+from support.conduit.lossy_nodes import JITTER, LOSSES, NearWrapRandom, wait_for_subscribers
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 
 RID = 7
-LOSSES = [pytest.param(loss, id=f"{loss:.0%}") for loss in (0.0, 0.01, 0.1, 0.3)]
 GROUPS = [pytest.param(GROUP, id="multicast"), pytest.param(None, id="a copy each")]
-JITTER = (0.0002, 0.004)
-"""A range of delays that reorders datagrams."""
-
-
-def connect_all(net, *nodes):
-    net.run_until(lambda: all(len(node.peers) == len(nodes) - 1 for node in nodes))
-
-
-def wait_for_subscribers(net, source, rid, count=1):
-    """Wait until the subscriptions of `count` peers are known."""
-    net.run_until(lambda: len(source.node.declarations.subscribers(rid)) == count)
 
 
 def pair(net, **options):
@@ -90,13 +77,6 @@ def test_surviving_member_receives_all_samples_after_another_dies(loss):
     assert dying.received[RID] == samples[: len(dying.received[RID])]
     assert write.pending == 0
     assert source.peers == {living.peer_id}
-
-
-class NearWrapRandom(Random):
-    """Makes sequence numbers start just before the wraparound."""
-
-    def getrandbits(self, bits: int) -> int:
-        return (1 << bits) - 50
 
 
 @pytest.mark.parametrize("bits", [7, 14, 28])

@@ -3,10 +3,7 @@ import pytest
 from forebay.protocols.conduit.wire.fragments import IncompleteSample, Reassembler, split_payload
 from forebay.protocols.conduit.wire.messages import Data, Fragment, WriteData
 from forebay.protocols.conduit.wire.vle import vle, vle_size
-
-PAYLOAD = bytes(range(250))
-BITS = 14
-MASK = (1 << BITS) - 1
+from support.conduit.fragments import BITS, MASK, PAYLOAD, fragments
 
 
 def marker_size(base: int, total: int) -> int:
@@ -23,14 +20,6 @@ class Channel:
 
     def add(self, fragments: list[Fragment]) -> list[Data | WriteData]:
         return [sample for fragment in fragments if (sample := self.reassembler.add(fragment)) is not None]
-
-
-def fragments(base: int, payload: bytes = PAYLOAD, fragment_size: int = 100) -> list[Fragment]:
-    parts = split_payload(payload, fragment_size)
-    return [
-        Fragment(base, len(parts), Data(0, True, False, (base + index) & MASK, 1, None, part))
-        for index, part in enumerate(parts)
-    ]
 
 
 @pytest.mark.parametrize("room", [1, 99, 100, 125, 249])

@@ -10,6 +10,7 @@ import pytest
 from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.messages import Ping, Scout
 from support.common.environment import SCALE
+from support.conduit.malformed import fuzzed
 from unit.protocols.conduit.wire.datagrams import ALL
 
 DATAGRAMS = 100_000 * SCALE
@@ -98,20 +99,6 @@ def test_truncated_message_is_never_decoded_as_valid(name: str):
     for size in range(1, len(data)):
         messages, malformed = decode(data[:size], 14)
         assert malformed is not None or not messages
-
-
-def fuzzed(random_: random.Random) -> bytes:
-    """Return random bytes, or valid messages with some bytes changed, removed or inserted."""
-    if random_.random() < 0.3:
-        return random_.randbytes(random_.randrange(1, 200))
-    data = bytearray(
-        b"".join(bytes.fromhex(ALL[name][0]) for name in random_.choices(list(ALL), k=random_.randrange(1, 6)))
-    )
-    for _ in range(random_.randrange(4)):
-        offset = random_.randrange(len(data))
-        data[offset : offset + random_.randrange(3)] = random_.randbytes(random_.randrange(3))
-        data = data or bytearray(1)
-    return bytes(data)
 
 
 @pytest.mark.timeout(300 * SCALE)
