@@ -100,7 +100,7 @@ service:
   affinity: {}
   # Priority class. Defaults to the cluster's default.
   priorityClassName: ""
-  # Topology spread constraints. A missing `labelSelector` defaults to the pods' own labels.
+  # Topology spread constraints. A missing `labelSelector` selects all Forebay pods of the same kind.
   topologySpread: []
   # Storage class of new volumes; existing volumes keep theirs. Defaults to the cluster's default.
   storageClass: ""
@@ -119,7 +119,7 @@ valkey:
   affinity: {}
   # Priority class. Defaults to the cluster's default.
   priorityClassName: ""
-  # Topology spread constraints. A missing `labelSelector` defaults to the pods' own labels.
+  # Topology spread constraints. A missing `labelSelector` selects all Forebay pods of the same kind.
   topologySpread: []
   # Storage class of new volumes; existing volumes keep theirs. Defaults to the cluster's default.
   storageClass: ""

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:b7e9b3550461bed7745211ab7faffd496561d75693396ba5d1032546feab75f5
+    forebay.dev/checksum: sha256:bb367bd0cca2f957da6ee704ec1543c9bbcd5fb74dc1b4292f1c3746b367bbf2
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -69,7 +69,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A BitTorrent tracker that answers announces and forwards them to upstream trackers. This schema is from
-          Forebay 0.10.0.
+          Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -139,7 +139,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -153,7 +153,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -191,7 +191,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -240,7 +240,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -249,7 +250,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -287,7 +288,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -330,11 +331,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -356,7 +357,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -412,7 +413,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -468,7 +469,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -499,7 +500,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -555,7 +556,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -618,7 +619,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -640,7 +641,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -696,7 +697,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -752,7 +753,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -783,7 +784,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -839,7 +840,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -904,7 +905,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -941,13 +942,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -974,7 +977,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -1018,7 +1021,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1187,8 +1190,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -1286,8 +1289,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1305,8 +1308,9 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .type
               clientNamespaces:
-                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
-                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                description: Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of
+                  the client's Secret. Such a client is admitted only by the services that list it in `clients`, or name it
+                  in an access rule.
                 type: object
                 maxProperties: 1000
                 additionalProperties:
@@ -1317,7 +1321,8 @@ spec:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
               serverNames:
-                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                description: Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's
+                  name.
                 type: array
                 items:
                   type: string
@@ -1482,8 +1487,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1520,8 +1525,8 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
-                      of `secretRef`. A self-signed certificate needs neither.
+                    description: Secret with the CAs that issued the server's certificate and the certificates of trusted
+                      clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
                     type: object
                     properties:
                       name:
@@ -1543,15 +1548,16 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
-                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
-                      DNS names, and accepts only client certificates from the operator.'
+                    description: 'Whether the custom certificate fully replaces the one from the operator. Default: true.
+                      If true, its CAs are trusted for client certificates with any name. If false, the service presents it
+                      only to clients that ask for one of its external DNS names, and accepts only client certificates from
+                      the operator.'
                     type: boolean
                 required:
                 - secretRef
               spillRef:
-                description: Spill that persists scheduled and pending jobs across restarts. If omitted, a restart discards
-                  them and clients' next announces recreate them.
+                description: Spill (Redis server) that keeps the announces that are yet to be forwarded across restarts. If
+                  omitted, a restart discards these forwarding jobs, and the clients' next announces recreate them.
                 type: object
                 properties:
                   name:
@@ -1605,7 +1611,7 @@ spec:
                   message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                 default: 1GiB
               announces:
-                description: Values returned to BitTorrent clients, and limits on them.
+                description: Settings for the tracker's responses to BitTorrent clients, and limits on those clients.
                 type: object
                 properties:
                   interval:
@@ -1633,8 +1639,8 @@ spec:
                         + '0s').getMilliseconds()) <= 86400000
                       message: expected 0s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                   upstreamWait:
-                    description: Maximum time for which a client's first announce waits for the forwarders, if they have not
-                      supplied any peers for the torrent yet. 0s answers immediately.
+                    description: Maximum time that the response to a client's first announce waits for peers from upstream
+                      trackers. It waits only if they have supplied no peers for the torrent yet. 0s answers immediately.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1816,13 +1822,13 @@ spec:
                     maximum: 1000000
                     default: 10000
                   workers:
-                    description: Number of permanent workers. Each runs one job at a time.
+                    description: Number of workers that always run. Each forwards one announce at a time to an upstream tracker.
                     type: integer
                     minimum: 1
                     maximum: 1000
                     default: 10
                   maxWorkers:
-                    description: Maximum number of workers under load. Defaults to twice `workers`.
+                    description: Maximum number of workers that forward announces under load. Defaults to twice `workers`.
                     type: integer
                     minimum: 1
                     maximum: 2000
@@ -1840,14 +1846,16 @@ spec:
                     maximum: 100
                     default: 80
                   rateLimitPerSecond:
-                    description: First announces accepted per second while rate limiting is active.
+                    description: Number of clients' first announces that are accepted per second while rate limiting is active.
+                      It is active once the queue reaches `rateLimitThreshold`.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.1 && self <= 100000.0
                       message: expected 0.1 to 100000
                     default: 100.0
                   rateLimitBurst:
-                    description: Burst of first announces accepted while rate limiting is active.
+                    description: 'Burst size of the rate limit on clients'' first announces: the number that can be accepted
+                      at once.'
                     type: integer
                     minimum: 1
                     maximum: 1000000
@@ -1872,7 +1880,8 @@ spec:
                     maximum: 10000
                     default: 100
                   retryPeriod:
-                    description: Retry time returned to a client whose first announce is refused. It is sent in whole minutes.
+                    description: Time after which a client should try again if its first announce is refused. It is sent in
+                      whole minutes.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1884,8 +1893,8 @@ spec:
                       message: expected 1m to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 5m
                   suspension:
-                    description: Longest time between probes of a failing forwarder, and the suspension after an HTTP 429
-                      response that specifies no retry time.
+                    description: Longest time between attempts to reach a failing upstream tracker. A tracker is also suspended
+                      for this long if it answers HTTP 429 without a retry time.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1922,8 +1931,9 @@ spec:
                     maximum: 1000
                     default: 0
                   overflow:
-                    description: Action when the job queue is full. `drop` refuses a client's first announce with a retry
-                      time and does not forward later ones. `spill` queues jobs in the Spill, in order.
+                    description: Action when the queue of announces to forward is full. With `drop`, a client's first announce
+                      is refused with a retry time, and its later announces are not forwarded. With `spill`, the announces
+                      wait in the Spill, in order.
                     type: string
                     enum:
                     - drop
@@ -2092,7 +2102,7 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                description: Clients that are listed in this namespace, but that this service refuses whatever its access
                   rules say.
                 type: array
                 items:
@@ -2118,12 +2128,12 @@ spec:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected enabled/total, e.g. 2/3
               queued:
-                description: Number of jobs waiting for a worker. Rounded to two significant digits.
+                description: Number of forwarding jobs that wait for a worker. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               fill:
-                description: Utilization of the job queue, in percent.
+                description: How full the queue of announces to forward is, in percent.
                 type: integer
                 minimum: 0
                 maximum: 100

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:27bd75ac3837b0d201066c9887968e50258fe01a001147ed9fdaec41aca1abfb
+    forebay.dev/checksum: sha256:1efc81d869833ec174171221425c48bd876f041ba9f6cad1e5437137166d0a5c
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -72,7 +72,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A Spark job that compacts a Spill's backlogs, processes an Outfeed's data, or archives a Store's queues.
-          This schema is from Forebay 0.10.0.
+          This schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -195,11 +195,11 @@ spec:
                 type: object
                 properties:
                   size:
-                    description: Size at which a run starts. For `compact-spill`, it is the size of one backlog's entries
-                      that are not packed yet. An Outfeed's entries have about 70 bytes each, and its packed entries count
-                      too while the backlog exceeds `limits`. For `archive`, it is the size of the ready messages in one queue.
-                      Whatever the size, `compact-spill` also runs when the Spill is three quarters full and a tenth of its
-                      memory can be packed. Such a run does not apply `limits`.
+                    description: Amount of waiting data at which a run starts. For `archive`, it is the size of the ready
+                      messages in one queue. For `compact-spill`, it is the size of one backlog's entries that are not packed
+                      (compressed) yet. An Outfeed's entries have about 70 bytes each. While its backlog exceeds `limits`,
+                      the packed entries count too. Whatever the size, `compact-spill` also runs when the Spill is three quarters
+                      full and a tenth of its memory can be packed. Such a run does not apply `limits`.
                     anyOf:
                     - type: integer
                     - type: string
@@ -216,9 +216,9 @@ spec:
                     minimum: 1
                     maximum: 1000000000
                   gap:
-                    description: Minimum time from the start of any run to a run that the threshold triggers. This prevents
-                      continuous runs when a backlog is still above the threshold after its compaction. A run that applies
-                      `limits` does not wait for the gap of a run that did not.
+                    description: Minimum time from the start of one run until the threshold may trigger another. This prevents
+                      continuous runs when a backlog is still above the threshold after its compaction. The wait is skipped
+                      if the next run would apply `limits` and the previous one did not.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -256,8 +256,8 @@ spec:
                         + '0s').getMilliseconds()) <= 31536000000
                       message: expected 1m to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                   maxSize:
-                    description: Maximum size of one peer's entries before packing. The oldest beyond it are dropped. Unlimited
-                      if omitted.
+                    description: Maximum size of one peer's backlog before compression. Beyond it, the oldest entries are
+                      dropped. Unlimited if omitted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -314,14 +314,16 @@ spec:
                     type: boolean
                     default: false
                   clearGapsUntil:
-                    description: Clears the gaps that were found up to this time, so that they are no longer reported.
+                    description: Time up to which recorded gaps are cleared, so that they are no longer reported. A gap is
+                      a range of messages that the job found to be missing from the archive.
                     type: string
                     maxLength: 32
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9]{4}-[0-9]{2}-[0-9]{2}(T[0-9]{2}:[0-9]{2}:[0-9]{2}(\\.[0-9]{1,6})?(Z|[+-][0-9]{2}:[0-9]{2}))?$")
                       message: expected a date in UTC or an RFC 3339 time, e.g. 2026-11-28 or 2026-11-28T09:30:00Z
                   includeReplays:
-                    description: Whether to archive the messages that a replay has published. Otherwise they are only counted.
+                    description: Whether to archive messages that a `replay` job has published. Otherwise they are counted,
+                      but not stored.
                     type: boolean
                   format:
                     description: 'Format of the archive: `delta` or `parquet`. `bodySchema`, `protobuf`, `retention` and `additionalStores`
@@ -351,8 +353,8 @@ spec:
                         type: string
                         maxLength: 253
                       messageDepth:
-                        description: Depth below which a new table without `bodySchema` stores messages as JSON text. Defaults
-                          to 8.
+                        description: Number of levels of nested messages that get typed columns. Deeper messages are stored
+                          as JSON text. It applies to a new table without `bodySchema`. Defaults to 8.
                         type: integer
                         minimum: 4
                         maximum: 8
@@ -373,8 +375,9 @@ spec:
                     type: string
                     maxLength: 253
                   maxEventAge:
-                    description: 'How far an event time may lie before the message''s receipt. A row with an earlier event
-                      time is partitioned by the time of receipt instead. Default: the table''s setting, or 365d.'
+                    description: 'Maximum time by which a row''s `eventTime` may precede the time that its message was received.
+                      A row with an earlier event time is partitioned by the receive time instead. Default: the table''s setting,
+                      or 365d.'
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -385,8 +388,9 @@ spec:
                         + '0s').getMilliseconds()) <= 3153600000000
                       message: expected 1d to 36500d, as a number with a unit, e.g. 500ms, 5m or 10d
                   maxEventLead:
-                    description: 'How far an event time may lie after the message''s receipt. A row with a later event time
-                      is partitioned by the time of receipt instead. Default: the table''s setting, or 1d.'
+                    description: 'Maximum time by which a row''s `eventTime` may follow the time that its message was received.
+                      A row with a later event time is partitioned by the receive time instead. Default: the table''s setting,
+                      or 1d.'
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -478,8 +482,8 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .format
               backfill:
-                description: The columns and rows to fill. Only for `backfill`. If omitted, all are filled by the table's
-                  schema.
+                description: Columns and archived rows that the `backfill` job fills. Only for that job. If omitted, all are
+                  filled according to the table's schema.
                 type: object
                 properties:
                   bodySchema:
@@ -487,7 +491,7 @@ spec:
                     type: string
                     maxLength: 16384
                   protobuf:
-                    description: 'Type of protobuf bodies. Default: the table''s setting, or JSON.'
+                    description: 'Protobuf type with which message bodies are decoded. Default: the table''s setting, or JSON.'
                     type: object
                     properties:
                       descriptorSet:
@@ -499,8 +503,8 @@ spec:
                         type: string
                         maxLength: 253
                       messageDepth:
-                        description: Depth below which a new table without `bodySchema` stores messages as JSON text. Defaults
-                          to 8.
+                        description: Number of levels of nested messages that get typed columns. Deeper messages are stored
+                          as JSON text. It applies to a new table without `bodySchema`. Defaults to 8.
                         type: integer
                         minimum: 4
                         maximum: 8
@@ -508,8 +512,8 @@ spec:
                     - descriptorSet
                     - message
                   sourceTimeZone:
-                    description: 'Time zone of the times in bodies that have no offset. Default: the table''s setting, or
-                      UTC.'
+                    description: 'Time zone for timestamps in message bodies that lack a UTC offset. Default: the table''s
+                      setting, or UTC.'
                     type: string
                     maxLength: 64
                     x-kubernetes-validations:
@@ -530,8 +534,8 @@ spec:
                       By default, the stored value is kept.
                     type: boolean
                   revert:
-                    description: Whether the backfill may return to definitions that a later version of the table's schema
-                      has replaced.
+                    description: Whether the backfill may restore an older definition of a column, which the table's schema
+                      has since replaced.
                     type: boolean
                   queues:
                     description: Queues that the rows were archived from. All if omitted.
@@ -545,14 +549,14 @@ spec:
                     maxItems: 100
                     x-kubernetes-list-type: set
                   fromDate:
-                    description: First partition, inclusive.
+                    description: Date of the first table partition to fill, inclusive.
                     type: string
                     maxLength: 10
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9]{4}-[0-9]{2}-[0-9]{2}$")
                       message: expected a date, e.g. 2026-11-28
                   untilDate:
-                    description: Last partition, exclusive.
+                    description: Date at which filling stops. The table partition of this date is not filled.
                     type: string
                     maxLength: 10
                     x-kubernetes-validations:
@@ -582,14 +586,16 @@ spec:
                     maxItems: 100
                     x-kubernetes-list-type: set
                   fromTime:
-                    description: Earliest timestamp, inclusive.
+                    description: Start of the time range to replay, inclusive. It applies to the time at which a message was
+                      received.
                     type: string
                     maxLength: 32
                     x-kubernetes-validations:
                     - rule: self.matches("^[0-9]{4}-[0-9]{2}-[0-9]{2}(T[0-9]{2}:[0-9]{2}:[0-9]{2}(\\.[0-9]{1,6})?(Z|[+-][0-9]{2}:[0-9]{2}))?$")
                       message: expected a date in UTC or an RFC 3339 time, e.g. 2026-11-28 or 2026-11-28T09:30:00Z
                   untilTime:
-                    description: Latest timestamp, exclusive.
+                    description: End of the time range to replay, exclusive. It applies to the time at which a message was
+                      received.
                     type: string
                     maxLength: 32
                     x-kubernetes-validations:
@@ -610,15 +616,16 @@ spec:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
                       message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
                   toExchange:
-                    description: Exchange to publish to. It is in each message's virtual host, unless it is written `HOST::NAME`.
+                    description: Exchange to publish to, in each message's original virtual host. To choose the virtual host,
+                      write `HOST::NAME`.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f,/]+$")
                       message: expected a queue name without spaces, ',' or '/', e.g. orders or billing::orders
                   toQueue:
-                    description: The only queue to publish to. Its virtual host is chosen as for `toExchange`. It cannot be
-                      combined with `address` or `toExchange`.
+                    description: Queue that receives all replayed messages, in each message's original virtual host. To choose
+                      the virtual host, write `HOST::NAME`. It cannot be combined with `address` or `toExchange`.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -868,7 +875,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -882,7 +889,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -920,7 +927,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -969,7 +976,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -978,7 +986,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1016,7 +1024,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1059,11 +1067,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -1085,7 +1093,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1141,7 +1149,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1197,7 +1205,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -1228,7 +1236,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -1284,7 +1292,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -1347,7 +1355,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -1369,7 +1377,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1425,7 +1433,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1481,7 +1489,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -1512,7 +1520,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -1568,7 +1576,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -1633,7 +1641,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -1670,13 +1678,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1703,7 +1713,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -1747,7 +1757,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1916,8 +1926,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -2216,8 +2226,8 @@ spec:
                     - rule: self.matches("^[0-9-]{10}T[0-9:]{8}Z$")
                       message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                   figures:
-                    description: Totals of the active run, such as `rows`, and `bodyErrors` for the bodies that do not fit
-                      the schema.
+                    description: Counters of the active run. For example, `rows` counts archived rows, and `bodyErrors` counts
+                      message bodies that do not fit the schema.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     default: {}
@@ -2252,24 +2262,26 @@ spec:
                           type: string
                           maxLength: 300
                         misfitPercent:
-                          description: Percentage of the latest rows, about a thousand, that do not fit the schema. Absent
-                            if it is 0.
+                          description: Percentage of recent rows whose message body does not fit the schema. About the last
+                            thousand rows are counted. Absent if it is 0.
                           type: integer
                           minimum: 0
                           maximum: 9007199254740992
                         gaps:
-                          description: Number of gaps that are not cleared. A gap records messages or changes that are missing
-                            from the archive.
+                          description: Number of recorded gaps that an administrator has not cleared. A gap means that messages
+                            or changes are missing from the archive.
                           type: integer
                           minimum: 0
                           maximum: 9007199254740992
                         missingMessages:
-                          description: Number of messages in those gaps, as far as they can be counted.
+                          description: Number of messages that the archive lacks because of uncleared gaps, as far as they
+                            can be counted.
                           type: integer
                           minimum: 0
                           maximum: 9007199254740992
                         lastGap:
-                          description: Time at which the last of those gaps was found.
+                          description: Time at which the most recent gap was found. A gap records messages or changes that
+                            are missing from the archive.
                           type: string
                           maxLength: 20
                           x-kubernetes-validations:
@@ -2304,11 +2316,11 @@ spec:
                     - Change
                     - Continuous
                   packOnly:
-                    description: True if the threshold started the run because the Spill was filling. Such a run does not
-                      apply `limits`.
+                    description: True if the run was started because the Spill was filling up. Such a run only compresses
+                      backlogs, and does not apply `limits`.
                     type: boolean
                   generation:
-                    description: Generation of the spec that started the run.
+                    description: The resource's `metadata.generation` at the time that the run was started.
                     type: integer
                     minimum: 0
                     maximum: 9007199254740992
@@ -2415,11 +2427,11 @@ spec:
                       - Change
                       - Continuous
                     packOnly:
-                      description: True if the threshold started the run because the Spill was filling. Such a run does not
-                        apply `limits`.
+                      description: True if the run was started because the Spill was filling up. Such a run only compresses
+                        backlogs, and does not apply `limits`.
                       type: boolean
                     generation:
-                      description: Generation of the spec that started the run.
+                      description: The resource's `metadata.generation` at the time that the run was started.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
@@ -2521,7 +2533,7 @@ spec:
                 - rule: self.matches("^[^\\x00]*$")
                   message: expected text
               scheduledUntil:
-                description: Time up to which the schedule has been processed.
+                description: Time up to which the operator has started or skipped the scheduled runs.
                 type: string
                 maxLength: 253
                 x-kubernetes-validations:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1698acc3063f0241148a855121dc3c4bf8ac3951bdf94bc2ff5558d8f2d260a0
+    forebay.dev/checksum: sha256:460ed40c1493c4c60e87d2b001cb7c702e33049494cef51738e03f2a457872ff
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -59,7 +59,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Publish/subscribe nodes that exchange samples with peers over lossy networks. This schema is from Forebay
-          0.10.0.
+          0.11.0.
         type: object
         required:
         - spec
@@ -129,7 +129,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -143,7 +143,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -181,7 +181,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -230,7 +230,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -239,7 +240,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -277,7 +278,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -320,11 +321,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -346,7 +347,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -402,7 +403,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -458,7 +459,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -489,7 +490,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -545,7 +546,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -608,7 +609,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -630,7 +631,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -686,7 +687,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -742,7 +743,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -773,7 +774,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -829,7 +830,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -894,7 +895,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -931,13 +932,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -964,7 +967,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -1008,7 +1011,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1177,8 +1180,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -1276,8 +1279,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1295,8 +1298,9 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .type
               clientNamespaces:
-                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
-                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                description: Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of
+                  the client's Secret. Such a client is admitted only by the services that list it in `clients`, or name it
+                  in an access rule.
                 type: object
                 maxProperties: 1000
                 additionalProperties:
@@ -1307,7 +1311,8 @@ spec:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
               serverNames:
-                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                description: Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's
+                  name.
                 type: array
                 items:
                   type: string
@@ -1511,8 +1516,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1686,8 +1691,9 @@ spec:
                           pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                           default: 16KiB
                         maxSize:
-                          description: Size up to which the window grows to fill the link to another Forebay node. If omitted,
-                            it is 4 MiB, but a window whose `size` or `samples` is below the default does not grow.
+                          description: Size up to which the send window grows automatically, to use the full bandwidth to
+                            another Forebay node. If omitted, it is 4 MiB. However, a window whose `size` or `samples` is
+                            below the default then does not grow.
                           anyOf:
                           - type: integer
                           - type: string
@@ -1702,8 +1708,8 @@ spec:
                           maximum: 1000000
                           default: 1600
                         drainTo:
-                          description: Fraction of its size to which a full window must drain before it accepts samples again.
-                            0 means empty.
+                          description: Fraction of its size to which a full send window must drain before it accepts samples
+                            again. With 0, it must become empty.
                           type: number
                           x-kubernetes-validations:
                           - rule: self >= 0.0 && self <= 1.0
@@ -1715,7 +1721,7 @@ spec:
                         drainTo: 0.0
                     latencyBudget:
                       description: Maximum time that a sample waits to be batched with others in one datagram. `0s` sends
-                        immediately. Up to `10ms`, a sample waits only while earlier ones are in flight.
+                        immediately. With a value of `10ms` or less, a sample waits only while earlier samples are in flight.
                       type: string
                       minLength: 2
                       maxLength: 40
@@ -1727,15 +1733,16 @@ spec:
                         message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 10ms
                     packetSize:
-                      description: Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`.
+                      description: Maximum size of a datagram. Datagrams normally stay within `fillSize`, unless a message
+                        cannot be fragmented.
                       type: integer
                       minimum: 128
                       maximum: 65507
                       default: 1472
                     fillSize:
-                      description: Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet
-                        path over IPv4. If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that
-                        is not the default.
+                      description: Size up to which samples are batched into one datagram. It cannot exceed `packetSize`.
+                        If omitted, it is 1,200 bytes, which fits through common tunnels, unless `packetSize` is changed,
+                        which then applies. Set it to 1472 to make full use of Ethernet with IPv4.
                       type: integer
                       minimum: 128
                       maximum: 65507
@@ -1846,8 +1853,9 @@ spec:
                           message: expected 256B to 256MiB, as a number with a unit, e.g. 10MB or 16MiB
                         default: 64KiB
                       maxSize:
-                        description: Size up to which the window grows to fill the link to another Forebay node. If omitted,
-                          it is 4 MiB, but a window whose `size` or `samples` is below the default does not grow.
+                        description: Size up to which the send window grows automatically, to use the full bandwidth to another
+                          Forebay node. If omitted, it is 4 MiB. However, a window whose `size` or `samples` is below the
+                          default then does not grow.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1866,8 +1874,8 @@ spec:
                         maximum: 1000000
                         default: 1600
                       drainTo:
-                        description: Fraction of its size to which a full window must drain before it accepts samples again.
-                          0 means empty.
+                        description: Fraction of its size to which a full send window must drain before it accepts samples
+                          again. With 0, it must become empty.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 1.0
@@ -1879,7 +1887,7 @@ spec:
                       drainTo: 0.0
                   latencyBudget:
                     description: Maximum time that a sample waits to be batched with others in one datagram. `0s` sends immediately.
-                      Up to `10ms`, a sample waits only while earlier ones are in flight.
+                      With a value of `10ms` or less, a sample waits only while earlier samples are in flight.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1891,15 +1899,16 @@ spec:
                       message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 10ms
                   packetSize:
-                    description: Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`.
+                    description: Maximum size of a datagram. Datagrams normally stay within `fillSize`, unless a message cannot
+                      be fragmented.
                     type: integer
                     minimum: 128
                     maximum: 65507
                     default: 1472
                   fillSize:
-                    description: Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet
-                      path over IPv4. If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that
-                      is not the default.
+                    description: Size up to which samples are batched into one datagram. It cannot exceed `packetSize`. If
+                      omitted, it is 1,200 bytes, which fits through common tunnels, unless `packetSize` is changed, which
+                      then applies. Set it to 1472 to make full use of Ethernet with IPv4.
                     type: integer
                     minimum: 128
                     maximum: 65507
@@ -1995,8 +2004,9 @@ spec:
                           pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                           default: 64KiB
                         maxSize:
-                          description: Size up to which the window grows to fill the link to another Forebay node. If omitted,
-                            it is 4 MiB, but a window whose `size` or `samples` is below the default does not grow.
+                          description: Size up to which the send window grows automatically, to use the full bandwidth to
+                            another Forebay node. If omitted, it is 4 MiB. However, a window whose `size` or `samples` is
+                            below the default then does not grow.
                           anyOf:
                           - type: integer
                           - type: string
@@ -2011,8 +2021,8 @@ spec:
                           maximum: 1000000
                           default: 1600
                         drainTo:
-                          description: Fraction of its size to which a full window must drain before it accepts samples again.
-                            0 means empty.
+                          description: Fraction of its size to which a full send window must drain before it accepts samples
+                            again. With 0, it must become empty.
                           type: number
                           x-kubernetes-validations:
                           - rule: self >= 0.0 && self <= 1.0
@@ -2024,7 +2034,7 @@ spec:
                         drainTo: 0.0
                     latencyBudget:
                       description: Maximum time that a sample waits to be batched with others in one datagram. `0s` sends
-                        immediately. Up to `10ms`, a sample waits only while earlier ones are in flight.
+                        immediately. With a value of `10ms` or less, a sample waits only while earlier samples are in flight.
                       type: string
                       minLength: 2
                       maxLength: 40
@@ -2036,15 +2046,16 @@ spec:
                         message: expected 0s to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                       default: 10ms
                     packetSize:
-                      description: Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`.
+                      description: Maximum size of a datagram. Datagrams normally stay within `fillSize`, unless a message
+                        cannot be fragmented.
                       type: integer
                       minimum: 128
                       maximum: 65507
                       default: 1472
                     fillSize:
-                      description: Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet
-                        path over IPv4. If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that
-                        is not the default.
+                      description: Size up to which samples are batched into one datagram. It cannot exceed `packetSize`.
+                        If omitted, it is 1,200 bytes, which fits through common tunnels, unless `packetSize` is changed,
+                        which then applies. Set it to 1472 to make full use of Ethernet with IPv4.
                       type: integer
                       minimum: 128
                       maximum: 65507
@@ -2138,7 +2149,8 @@ spec:
                     type: boolean
                     default: true
                   queries:
-                    description: Whether selections, bindings, queries and pulls are supported.
+                    description: Whether queries, pull subscriptions, selections and bindings are supported. A selection is
+                      a numeric ID for a URI pattern, and a binding is an additional ID.
                     type: boolean
                     default: true
                   fragments:
@@ -2279,14 +2291,14 @@ spec:
                       message: expected 1s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 30s
                   devices:
-                    description: Peers that have an identity of their own, and may use only the listed URIs. Changes need
-                      no restart.
+                    description: 'Access rules for devices: peers that have their own identity, and may use only certain URIs.
+                      Changes need no restart.'
                     type: array
                     items:
                       type: object
                       properties:
                         name:
-                          description: Name of the rule. With `networks`, it is also the name of its devices.
+                          description: Name of the rule. Devices that the rule admits through `networks` also get this name.
                           type: string
                           maxLength: 16
                           x-kubernetes-validations:
@@ -2339,8 +2351,8 @@ spec:
                           minItems: 1
                           x-kubernetes-list-type: atomic
                         publish:
-                          description: URIs and patterns for which a device may publish, answer queries and declare tokens.
-                            `{device}` stands for its name.
+                          description: URIs and patterns on which a device may publish, answer queries and declare liveliness
+                            tokens. `{device}` stands for the device's name.
                           type: array
                           items:
                             type: string
@@ -2352,8 +2364,8 @@ spec:
                           maxItems: 16
                           x-kubernetes-list-type: atomic
                         subscribe:
-                          description: URIs and patterns for which a device may receive samples and history, send queries
-                            and see tokens. `{device}` stands for its name.
+                          description: URIs and patterns that a device may read. It may receive their samples and history,
+                            query them, and see their liveliness tokens. `{device}` stands for the device's name.
                           type: array
                           items:
                             type: string
@@ -2450,15 +2462,16 @@ spec:
                     durability:
                       description: How long the publishing node retains recent samples for late subscribers that request `history`.
                         `volatile` retains none. `transient` retains them while the resource has a publisher. `persistent`
-                        retains them indefinitely, and across restarts if the node has a Spill. If omitted, nothing is advertised.
+                        retains them indefinitely, and across restarts if the node has a Spill. If omitted, the node advertises
+                        no durability to its peers.
                       type: string
                       enum:
                       - volatile
                       - transient
                       - persistent
                     unicast:
-                      description: Whether the resource allows at most one subscriber. Further subscribers are refused with
-                        a reason.
+                      description: Whether only one subscriber may subscribe to this URI. Additional subscribers are refused
+                        with a reason.
                       type: boolean
                       default: false
                   required:
@@ -2490,7 +2503,8 @@ spec:
                     maximum: 1000000
                     default: 16384
                   pendingDeclarations:
-                    description: Maximum number of declarations in one transaction of a peer. Further declarations are refused.
+                    description: Maximum number of declarations, such as subscriptions, that a peer may send in one transaction.
+                      Any beyond this number are refused.
                     type: integer
                     minimum: 1
                     maximum: 100000
@@ -2535,7 +2549,8 @@ spec:
                     maximum: 1000000
                     default: 16384
                   queuedSize:
-                    description: Total size of the samples queued for one gRPC subscriber at which its `slow` option applies.
+                    description: Maximum total size of the samples queued for one gRPC subscriber. Beyond it, the subscriber's
+                      `slow` option decides what happens.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2569,14 +2584,15 @@ spec:
                       message: expected 1KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1MiB
                   retainedSamples:
-                    description: Number of recent samples retained for each transient or persistent resource, within `history`.
+                    description: Number of recent samples that each transient or persistent resource retains for late subscribers.
+                      `history` limits their total size.
                     type: integer
                     minimum: 1
                     maximum: 100000
                     default: 100
                   retained:
-                    description: Maximum total size of the samples of all persistent resources. The least recently written
-                      are evicted.
+                    description: Maximum total size of the samples that all persistent resources retain for late subscribers.
+                      Beyond it, the least recently written are evicted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2595,7 +2611,8 @@ spec:
                     maximum: 512
                     default: 64
                   aside:
-                    description: Maximum memory per publisher for samples that are waiting for the Spill or for window capacity.
+                    description: Maximum memory per publisher for samples that wait to be written to the Spill, or for room
+                      in the send window.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2644,8 +2661,8 @@ spec:
                   aside: 16MiB
                   socketBuffer: 4MiB
               offloadReplies:
-                description: Whether acknowledgements and retransmissions are deferred to the next housekeeping run instead
-                  of being sent immediately.
+                description: Whether acknowledgements and retransmissions wait for the node's next periodic task. Otherwise
+                  they are sent immediately.
                 type: boolean
                 default: false
               memory:
@@ -2681,8 +2698,8 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
-                      of `secretRef`. A self-signed certificate needs neither.
+                    description: Secret with the CAs that issued the server's certificate and the certificates of trusted
+                      clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
                     type: object
                     properties:
                       name:
@@ -2704,9 +2721,10 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
-                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
-                      DNS names, and accepts only client certificates from the operator.'
+                    description: 'Whether the custom certificate fully replaces the one from the operator. Default: true.
+                      If true, its CAs are trusted for client certificates with any name. If false, the service presents it
+                      only to clients that ask for one of its external DNS names, and accepts only client certificates from
+                      the operator.'
                     type: boolean
                 required:
                 - secretRef
@@ -2875,7 +2893,7 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                description: Clients that are listed in this namespace, but that this service refuses whatever its access
                   rules say.
                 type: array
                 items:
@@ -2900,24 +2918,24 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               readers:
-                description: The first 2,000 durable subscriptions of Shovels.
+                description: The durable subscriptions that Shovels read, each with its Shovel. At most 2,000 are listed.
                 type: array
                 items:
                   type: object
                   properties:
                     source:
-                      description: Name of the queue, or `POD/NAME` of the subscription.
+                      description: Name of the queue that is read, or `POD/NAME` for a durable subscription.
                       type: string
                       maxLength: 1024
                     namespace:
-                      description: Namespace of the resource.
+                      description: Namespace of the Compaction or Shovel.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                         message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                     name:
-                      description: Name of the resource, which may have been deleted.
+                      description: Name of the Compaction or Shovel, which may have been deleted.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:52761aef93ab8241aa901deda57f80def2b2f9509b0f3069334899aae954d16c
+    forebay.dev/checksum: sha256:589121df220852249e1fe04961e310322629bae9cb3e86060c34665f40db9cb8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.announcerRef.name
     schema:
       openAPIV3Schema:
-        description: An upstream tracker that an Announcer forwards announces to. This schema is from Forebay 0.10.0.
+        description: An upstream tracker that an Announcer forwards announces to. This schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -121,7 +121,8 @@ spec:
                   message: expected 1s to 5m, as a number with a unit, e.g. 500ms, 5m or 10d
                 default: 30s
               pause:
-                description: Whether forwarding to this tracker is paused. Its pending jobs are retained for up to 3 hours.
+                description: Whether forwarding to this tracker is paused. Announces that wait for it are kept for up to 3
+                  hours.
                 type: boolean
                 default: false
               failurePolicy:
@@ -129,8 +130,8 @@ spec:
                 type: object
                 properties:
                   suspension:
-                    description: Longest time between probes while the tracker fails, and the suspension after an HTTP 429
-                      response that specifies no retry time. Defaults to the Announcer's setting.
+                    description: Longest time between probes of the tracker while it is failing. Forwarding is also suspended
+                      for this long after an HTTP 429 response without a retry time. Defaults to the Announcer's setting.
                     type: string
                     minLength: 2
                     maxLength: 40

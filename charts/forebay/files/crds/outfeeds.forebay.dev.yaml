@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:6dec3e92d1427cb8f63b4e3931b2d743009f69bc19a15e9d2023838a7db8cf7e
+    forebay.dev/checksum: sha256:9590e6c4ac04b779c8cc41653573076af5e3ae20bfbdd94118606d3b1a59d9b3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -54,7 +54,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A service that accepts each Usenet article once and feeds it to NNTP peers. This schema is from Forebay
-          0.10.0.
+          0.11.0.
         type: object
         required:
         - spec
@@ -124,7 +124,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -138,7 +138,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -176,7 +176,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -225,7 +225,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -234,7 +235,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -272,7 +273,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -315,11 +316,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -341,7 +342,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -397,7 +398,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -453,7 +454,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -484,7 +485,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -540,7 +541,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -603,7 +604,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -625,7 +626,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -681,7 +682,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -737,7 +738,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -768,7 +769,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -824,7 +825,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -889,7 +890,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -926,13 +927,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -959,7 +962,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -1003,7 +1006,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1172,8 +1175,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -1271,8 +1274,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1290,8 +1293,9 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .type
               clientNamespaces:
-                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
-                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                description: Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of
+                  the client's Secret. Such a client is admitted only by the services that list it in `clients`, or name it
+                  in an access rule.
                 type: object
                 maxProperties: 1000
                 additionalProperties:
@@ -1302,7 +1306,8 @@ spec:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
               serverNames:
-                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                description: Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's
+                  name.
                 type: array
                 items:
                   type: string
@@ -1584,8 +1589,8 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
-                      of `secretRef`. A self-signed certificate needs neither.
+                    description: Secret with the CAs that issued the server's certificate and the certificates of trusted
+                      clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
                     type: object
                     properties:
                       name:
@@ -1607,9 +1612,10 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
-                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
-                      DNS names, and accepts only client certificates from the operator.'
+                    description: 'Whether the custom certificate fully replaces the one from the operator. Default: true.
+                      If true, its CAs are trusted for client certificates with any name. If false, the service presents it
+                      only to clients that ask for one of its external DNS names, and accepts only client certificates from
+                      the operator.'
                     type: boolean
                 required:
                 - secretRef
@@ -1639,9 +1645,9 @@ spec:
                       message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 20GiB
                   logLimit:
-                    description: 'Maximum size of the feed log, at about 100 bytes per article. If the log reaches it while
-                      the Spill is unavailable or full, the service stops accepting articles. With `whenFull: drop-oldest`,
-                      only the volume limits the log.'
+                    description: 'Maximum size of the feed log, which records accepted articles on disk, at about 100 bytes
+                      each. If the log reaches this size while the Spill is unavailable or full, the service stops accepting
+                      articles. With `whenFull: drop-oldest`, only the volume limits the log.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -1729,9 +1735,9 @@ spec:
                     - rule: self.matches("^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{12}$")
                       message: expected the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0
                   allowEmpty:
-                    description: Whether to start without data if there is no latest backup, so that one manifest both installs
-                      and recovers. A mistyped path has no backups either, so remove this field once the first backup exists.
-                      An unreachable server or a missing bucket is always an error.
+                    description: Whether the service starts empty if the location has no backup yet. One manifest then serves
+                      both for the first installation and for recovery. A mistyped path has no backups either, so remove this
+                      field once the first backup exists. An unreachable server or a missing bucket is always an error.
                     type: boolean
                     default: false
                 required:
@@ -1935,9 +1941,10 @@ spec:
                         minimum: 0
                         maximum: 100
                       growth:
-                        description: Method of scaling up to `max`. `free` adds connections on demand, `rate` only while they
-                          increase throughput, and `queue` by the utilization of the in-memory queue. `both` blends `queue`
-                          and `rate` by the peer's acceptance rate.
+                        description: 'Method of raising the number of connections up to `max`. `free` adds connections on
+                          demand. `rate` adds them only while that increases throughput. `queue` follows the utilization of
+                          the in-memory queue. `both` combines `queue` and `rate`: the more of the offered articles the peer
+                          accepts, the more `queue` counts.'
                         type: string
                         enum:
                         - free
@@ -1945,15 +1952,15 @@ spec:
                         - queue
                         - both
                       low:
-                        description: Queue utilization below which the connection limit is lowered by one, with `growth` `queue`
-                          or `both`.
+                        description: Queue utilization below which the connection limit is lowered by one. Applies if `growth`
+                          is `queue` or `both`.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
                           message: expected 0 to 100
                       high:
-                        description: Queue utilization above which the connection limit is raised by one, with `growth` `queue`
-                          or `both`.
+                        description: Queue utilization above which the connection limit is raised by one. Applies if `growth`
+                          is `queue` or `both`.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
@@ -2041,12 +2048,13 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   controlGroups:
-                    description: Whether a control message is also sent if `groups` matches the group in which INN files it.
-                      That group is `control.cancel`, `control.checkgroups`, `control.newgroup` or `control.rmgroup`, or else
-                      `control`. A `@` pattern that matches the message's own newsgroups still excludes it.
+                    description: Whether `groups` is also matched against the `control.*` pseudo-newsgroup of a control message.
+                      As in the news server INN, that is `control.cancel`, `control.checkgroups`, `control.newgroup` or `control.rmgroup`,
+                      or else `control`. A `@` pattern that matches the message's own newsgroups still excludes it.
                     type: boolean
                   requiredGroups:
-                    description: Newsgroup patterns of which an article must also match at least one. Ignored if empty.
+                    description: A second newsgroup filter, in addition to `groups`. An article must match at least one of
+                      these patterns. Ignored if empty.
                     type: array
                     items:
                       type: string
@@ -2123,9 +2131,9 @@ spec:
                     minimum: 0
                     maximum: 1000
                   maxSpread:
-                    description: Maximum of the number of newsgroups plus the square of the number of followup newsgroups.
-                      For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup. No limit
-                      if omitted.
+                    description: 'Limit on crossposting: an article''s newsgroups plus the square of its followup newsgroups
+                      must not exceed it. For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to
+                      one newsgroup. No limit if omitted.'
                     type: integer
                     minimum: 1
                     maximum: 1000000
@@ -2159,8 +2167,9 @@ spec:
                     type: object
                     properties:
                       patterns:
-                        description: Uwildmat patterns matched against the first word of the Injection-Info header, or else
-                          of X-Trace. The last match decides, and the prefix `!` or `@` excludes.
+                        description: Uwildmat patterns for the site that injected an article. The site is the first word of
+                          the Injection-Info header, or else of X-Trace. The last matching pattern decides. A pattern with
+                          the prefix `!` or `@` excludes the article.
                         type: array
                         items:
                           type: string
@@ -2172,7 +2181,7 @@ spec:
                         minItems: 1
                         x-kubernetes-list-type: atomic
                       unnamed:
-                        description: Whether to also send articles that name no originator.
+                        description: Whether to also send articles whose headers do not say which site injected them.
                         type: boolean
                     required:
                     - patterns
@@ -2182,8 +2191,9 @@ spec:
                       message: has only exclusions and matches nothing; start with '*' or another positive pattern
                       fieldPath: .patterns
                   delay:
-                    description: Time to hold an article after its arrival, during which the peer may receive it from elsewhere.
-                      Held articles stay in the Outfeed's feed log and count against its `storage.logLimit`.
+                    description: Time to wait after an article's arrival before it is offered to the peer. Meanwhile, the
+                      peer may receive it from another server. Waiting articles stay in the Outfeed's on-disk feed log and
+                      count against its `storage.logLimit`.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -2222,8 +2232,8 @@ spec:
                           the backlog uses spare capacity.'
                         type: boolean
                       rotateBytes:
-                        description: Size at which a backlog stream is closed and a new one started, provided that it is older
-                          than `rotateAge`.
+                        description: Size at which the backlog's current Redis stream is closed and a new one is started.
+                          The stream must also be older than `rotateAge`.
                         anyOf:
                         - type: integer
                         - type: string
@@ -2235,7 +2245,8 @@ spec:
                             ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1000000000'')))'
                           message: expected 1KB to 1GB, as a number with a unit, e.g. 10MB or 16MiB
                       rotateAge:
-                        description: Minimum time for which a backlog stream stays open.
+                        description: Minimum time for which the backlog is appended to one Redis stream before a new one is
+                          started.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -2260,8 +2271,8 @@ spec:
                           message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
                       maxArticleBytes:
                         description: Maximum total size of the articles that are kept on disk for the peer, including dead
-                          letters. Beyond it, dead letters and then the oldest articles are dropped, except for those in flight.
-                          No limit if omitted.
+                          letters. Beyond it, dead letters are dropped first, and then the oldest articles. Articles that
+                          are being sent are not dropped. No limit if omitted.
                         anyOf:
                         - type: integer
                         - type: string
@@ -2273,8 +2284,8 @@ spec:
                             ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                           message: expected 1MB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                       maxAge:
-                        description: Maximum time since an article's arrival, not counting `delay`. Older ones are not sent.
-                          No limit if omitted.
+                        description: Maximum age of an article that is still sent to the peer. The age counts from its arrival,
+                          without the configured `delay`. No limit if omitted.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -2300,8 +2311,8 @@ spec:
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
                           message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                       factor:
-                        description: Multiplier applied to the delay each time the same articles are deferred again and no
-                          others are.
+                        description: Factor by which the retry delay grows each time that the peer defers the same articles
+                          again. The delay does not grow if the peer also defers other articles.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 1.0 && self <= 100.0
@@ -2437,8 +2448,8 @@ spec:
                     type: object
                     properties:
                       bind:
-                        description: 'Local source addresses: one IPv4 address, one IPv6 address, or both. The kernel chooses
-                          for a family that has none.'
+                        description: 'Local source addresses: one IPv4 address, one IPv6 address, or both. If no address is
+                          listed for an IP version, the kernel chooses one.'
                         type: array
                         items:
                           type: string
@@ -2759,7 +2770,7 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                description: Clients that are listed in this namespace, but that this service refuses whatever its access
                   rules say.
                 type: array
                 items:

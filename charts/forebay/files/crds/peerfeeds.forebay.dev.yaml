@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c17a2c723ddc944cdfcc53d24f5ecf88c296790892468a17c2c068364f1f5d92
+    forebay.dev/checksum: sha256:69ce93d8a494ae835c0e2d016171ebc67a752661565ea453d4b7cb8094701360
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -53,7 +53,7 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Degraded")].status
     schema:
       openAPIV3Schema:
-        description: An NNTP peer that an Outfeed sends articles to. This schema is from Forebay 0.10.0.
+        description: An NNTP peer that an Outfeed sends articles to. This schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -136,7 +136,7 @@ spec:
                     minimum: 1
                     maximum: 1000000
                   modulus:
-                    description: Total number of buckets.
+                    description: Number of hash buckets into which articles are divided by their message-id.
                     type: integer
                     minimum: 1
                     maximum: 1000000
@@ -154,7 +154,7 @@ spec:
                     - md5
                     - sum
                   further:
-                    description: Additional shares to send to the peer.
+                    description: Additional ranges of message-id hashes whose articles are sent to the peer.
                     type: array
                     items:
                       type: object
@@ -171,7 +171,7 @@ spec:
                           minimum: 1
                           maximum: 1000000
                         modulus:
-                          description: Total number of buckets.
+                          description: Number of hash buckets into which articles are divided by their message-id.
                           type: integer
                           minimum: 1
                           maximum: 1000000
@@ -332,9 +332,10 @@ spec:
                     minimum: 0
                     maximum: 100
                   growth:
-                    description: Method of scaling up to `max`. `free` adds connections on demand, `rate` only while they
-                      increase throughput, and `queue` by the utilization of the in-memory queue. `both` blends `queue` and
-                      `rate` by the peer's acceptance rate.
+                    description: 'Method of raising the number of connections up to `max`. `free` adds connections on demand.
+                      `rate` adds them only while that increases throughput. `queue` follows the utilization of the in-memory
+                      queue. `both` combines `queue` and `rate`: the more of the offered articles the peer accepts, the more
+                      `queue` counts.'
                     type: string
                     enum:
                     - free
@@ -342,15 +343,15 @@ spec:
                     - queue
                     - both
                   low:
-                    description: Queue utilization below which the connection limit is lowered by one, with `growth` `queue`
-                      or `both`.
+                    description: Queue utilization below which the connection limit is lowered by one. Applies if `growth`
+                      is `queue` or `both`.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.0 && self <= 100.0
                       message: expected 0 to 100
                   high:
-                    description: Queue utilization above which the connection limit is raised by one, with `growth` `queue`
-                      or `both`.
+                    description: Queue utilization above which the connection limit is raised by one. Applies if `growth`
+                      is `queue` or `both`.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.0 && self <= 100.0
@@ -437,12 +438,13 @@ spec:
                 minItems: 1
                 x-kubernetes-list-type: atomic
               controlGroups:
-                description: Whether a control message is also sent if `groups` matches the group in which INN files it. That
-                  group is `control.cancel`, `control.checkgroups`, `control.newgroup` or `control.rmgroup`, or else `control`.
-                  A `@` pattern that matches the message's own newsgroups still excludes it.
+                description: Whether `groups` is also matched against the `control.*` pseudo-newsgroup of a control message.
+                  As in the news server INN, that is `control.cancel`, `control.checkgroups`, `control.newgroup` or `control.rmgroup`,
+                  or else `control`. A `@` pattern that matches the message's own newsgroups still excludes it.
                 type: boolean
               requiredGroups:
-                description: Newsgroup patterns of which an article must also match at least one. Ignored if empty.
+                description: A second newsgroup filter, in addition to `groups`. An article must match at least one of these
+                  patterns. Ignored if empty.
                 type: array
                 items:
                   type: string
@@ -519,9 +521,9 @@ spec:
                 minimum: 0
                 maximum: 1000
               maxSpread:
-                description: Maximum of the number of newsgroups plus the square of the number of followup newsgroups. For
-                  example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup. No limit if
-                  omitted.
+                description: 'Limit on crossposting: an article''s newsgroups plus the square of its followup newsgroups must
+                  not exceed it. For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup.
+                  No limit if omitted.'
                 type: integer
                 minimum: 1
                 maximum: 1000000
@@ -555,8 +557,9 @@ spec:
                 type: object
                 properties:
                   patterns:
-                    description: Uwildmat patterns matched against the first word of the Injection-Info header, or else of
-                      X-Trace. The last match decides, and the prefix `!` or `@` excludes.
+                    description: Uwildmat patterns for the site that injected an article. The site is the first word of the
+                      Injection-Info header, or else of X-Trace. The last matching pattern decides. A pattern with the prefix
+                      `!` or `@` excludes the article.
                     type: array
                     items:
                       type: string
@@ -568,7 +571,7 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   unnamed:
-                    description: Whether to also send articles that name no originator.
+                    description: Whether to also send articles whose headers do not say which site injected them.
                     type: boolean
                 required:
                 - patterns
@@ -578,8 +581,9 @@ spec:
                   message: has only exclusions and matches nothing; start with '*' or another positive pattern
                   fieldPath: .patterns
               delay:
-                description: Time to hold an article after its arrival, during which the peer may receive it from elsewhere.
-                  Held articles stay in the Outfeed's feed log and count against its `storage.logLimit`.
+                description: Time to wait after an article's arrival before it is offered to the peer. Meanwhile, the peer
+                  may receive it from another server. Waiting articles stay in the Outfeed's on-disk feed log and count against
+                  its `storage.logLimit`.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -618,8 +622,8 @@ spec:
                       backlog uses spare capacity.'
                     type: boolean
                   rotateBytes:
-                    description: Size at which a backlog stream is closed and a new one started, provided that it is older
-                      than `rotateAge`.
+                    description: Size at which the backlog's current Redis stream is closed and a new one is started. The
+                      stream must also be older than `rotateAge`.
                     anyOf:
                     - type: integer
                     - type: string
@@ -631,7 +635,7 @@ spec:
                         ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1000000000'')))'
                       message: expected 1KB to 1GB, as a number with a unit, e.g. 10MB or 16MiB
                   rotateAge:
-                    description: Minimum time for which a backlog stream stays open.
+                    description: Minimum time for which the backlog is appended to one Redis stream before a new one is started.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -656,8 +660,8 @@ spec:
                       message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
                   maxArticleBytes:
                     description: Maximum total size of the articles that are kept on disk for the peer, including dead letters.
-                      Beyond it, dead letters and then the oldest articles are dropped, except for those in flight. No limit
-                      if omitted.
+                      Beyond it, dead letters are dropped first, and then the oldest articles. Articles that are being sent
+                      are not dropped. No limit if omitted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -669,8 +673,8 @@ spec:
                         ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                       message: expected 1MB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                   maxAge:
-                    description: Maximum time since an article's arrival, not counting `delay`. Older ones are not sent. No
-                      limit if omitted.
+                    description: Maximum age of an article that is still sent to the peer. The age counts from its arrival,
+                      without the configured `delay`. No limit if omitted.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -696,8 +700,8 @@ spec:
                         + '0s').getMilliseconds()) <= 86400000
                       message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                   factor:
-                    description: Multiplier applied to the delay each time the same articles are deferred again and no others
-                      are.
+                    description: Factor by which the retry delay grows each time that the peer defers the same articles again.
+                      The delay does not grow if the peer also defers other articles.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 1.0 && self <= 100.0
@@ -833,8 +837,8 @@ spec:
                 type: object
                 properties:
                   bind:
-                    description: 'Local source addresses: one IPv4 address, one IPv6 address, or both. The kernel chooses
-                      for a family that has none.'
+                    description: 'Local source addresses: one IPv4 address, one IPv6 address, or both. If no address is listed
+                      for an IP version, the kernel chooses one.'
                     type: array
                     items:
                       type: string

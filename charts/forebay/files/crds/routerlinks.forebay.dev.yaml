@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:2346be53058dd8a706edea055a035843c80502da4c0b22a50c845193d829c2f9
+    forebay.dev/checksum: sha256:4f33e397505f381a9cea98d98b238abde7bc2d2b63839bf167dcadbb3a6b9973
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.routerRef.name
     schema:
       openAPIV3Schema:
-        description: An outgoing link from a Router to the routers of another domain. This schema is from Forebay 0.10.0.
+        description: An outgoing link from a Router to the routers of another domain. This schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -128,8 +128,8 @@ spec:
                     maximum: 100
                     default: 5
                   interval:
-                    description: Length of one attempt. A broken link has `attempts` times `interval`, plus eight round trips,
-                      to recover.
+                    description: Duration of one attempt to recover a broken link. The total time allowed is `attempts` times
+                      `interval`, plus eight network round trips.
                     type: string
                     minLength: 2
                     maxLength: 40

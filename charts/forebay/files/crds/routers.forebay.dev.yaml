@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8135ec2d5298dacca5f5893942ed52d570c6032f6b3bd89a5858ad8915f13e1c
+    forebay.dev/checksum: sha256:0473ec28076daba0e6b513128c8710433460a072e401adef93a12ce98626d1fb
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -64,7 +64,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: The routers of one domain, which deliver messages between named threads. This schema is from Forebay
-          0.10.0.
+          0.11.0.
         type: object
         required:
         - spec
@@ -134,7 +134,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -148,7 +148,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -186,7 +186,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -235,7 +235,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -244,7 +245,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -282,7 +283,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -325,11 +326,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -351,7 +352,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -407,7 +408,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -463,7 +464,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -494,7 +495,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -550,7 +551,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -613,7 +614,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -635,7 +636,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -691,7 +692,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -747,7 +748,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -778,7 +779,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -834,7 +835,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -899,7 +900,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -936,13 +937,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -969,7 +972,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -1013,7 +1016,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1182,8 +1185,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -1281,8 +1284,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1300,8 +1303,9 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .type
               clientNamespaces:
-                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
-                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                description: Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of
+                  the client's Secret. Such a client is admitted only by the services that list it in `clients`, or name it
+                  in an access rule.
                 type: object
                 maxProperties: 1000
                 additionalProperties:
@@ -1312,7 +1316,8 @@ spec:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
               serverNames:
-                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                description: Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's
+                  name.
                 type: array
                 items:
                   type: string
@@ -1521,8 +1526,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1560,8 +1565,8 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
-                      of `secretRef`. A self-signed certificate needs neither.
+                    description: Secret with the CAs that issued the server's certificate and the certificates of trusted
+                      clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
                     type: object
                     properties:
                       name:
@@ -1583,9 +1588,10 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
-                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
-                      DNS names, and accepts only client certificates from the operator.'
+                    description: 'Whether the custom certificate fully replaces the one from the operator. Default: true.
+                      If true, its CAs are trusted for client certificates with any name. If false, the service presents it
+                      only to clients that ask for one of its external DNS names, and accepts only client certificates from
+                      the operator.'
                     type: boolean
                 required:
                 - secretRef
@@ -1648,8 +1654,9 @@ spec:
                       message: expected 1KB to 1GiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 4MiB
                   limit:
-                    description: Hard limit. Further messages go to the Spill. Without a Spill, messages that the sender retains
-                      until delivery are resent later, and others are dropped and counted.
+                    description: Maximum size of one send queue in memory. Messages that do not fit go to the Spill. Without
+                      a Spill, a message is resent later if its sender retains it until delivery. Other messages are dropped
+                      and counted.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1681,8 +1688,8 @@ spec:
                   low: 4MiB
                   limit: 64MiB
               spillRef:
-                description: Spill that stores messages beyond `queues.limit` and returns them in order. If omitted, such
-                  messages are resent later by their senders or dropped, as `queues.limit` describes.
+                description: Spill (Redis server) that stores the messages that exceed `queues.limit`, and returns them in
+                  order. If omitted, such messages are resent later by their senders or dropped, as `queues.limit` describes.
                 type: object
                 properties:
                   name:
@@ -1734,8 +1741,8 @@ spec:
                     maximum: 100
                     default: 5
                   interval:
-                    description: Length of one attempt. A broken link has `attempts` times `interval`, plus eight round trips,
-                      to recover.
+                    description: Duration of one attempt to recover a broken link. The total time allowed is `attempts` times
+                      `interval`, plus eight network round trips.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1750,8 +1757,8 @@ spec:
                   attempts: 5
                   interval: 500ms
               names:
-                description: Rules that restrict which thread names each principal can register. If empty, all names are allowed.
-                  A change also ends the threads that it no longer allows.
+                description: Rules that restrict which thread (endpoint) names each principal can register. If empty, all
+                  names are allowed. After a change, registered threads whose names are no longer allowed are ended.
                 type: array
                 items:
                   type: object
@@ -1790,7 +1797,8 @@ spec:
                   type: object
                   properties:
                     domain:
-                      description: Domain or glob matched against the domain that the remote router claims.
+                      description: Domain to which the rule applies, or a glob. It is matched against the domain that a connecting
+                        router reports.
                       type: string
                       maxLength: 63
                       x-kubernetes-validations:
@@ -1959,7 +1967,7 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                description: Clients that are listed in this namespace, but that this service refuses whatever its access
                   rules say.
                 type: array
                 items:

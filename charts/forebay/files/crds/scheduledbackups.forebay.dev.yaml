@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f26ba434c255b7724cbb28d9f69c67623a408f49e2524b69b72ca9005d1d75ac
+    forebay.dev/checksum: sha256:f124905374a9fd48229752b116f63c620574dde1a9d21660a57a2ff29a90aa05
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -56,7 +56,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A schedule on which a Store or an Outfeed is backed up to object storage. This schema is from Forebay
-          0.10.0.
+          0.11.0.
         type: object
         required:
         - spec
@@ -156,22 +156,23 @@ spec:
                   message: is required; set it, or set workloadIdentity to true
                   fieldPath: .secretRef
               exclusive:
-                description: Whether the location is reserved for the target, which is identified by its UID. Backups from
-                  a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate the target,
-                  set `takeOverFrom`.
+                description: Whether `location` accepts backups only from this Store or Outfeed, identified by its UID. Backups
+                  from a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate the
+                  target, set `takeOverFrom`.
                 type: boolean
                 default: false
               takeOverFrom:
-                description: ID of the previous writer of an exclusive location, which this resource replaces. Copy it from
-                  the error of the refused backup. The field implies `exclusive`. It can stay in the manifest, because it
-                  applies to that writer only.
+                description: ID of the previous owner of an exclusive backup location, from which this resource takes the
+                  location over. Copy the ID from the error of the refused backup. Setting it implies `exclusive`. It can
+                  stay in the manifest afterward, because it permits a takeover only from that owner.
                 type: string
                 maxLength: 64
                 x-kubernetes-validations:
                 - rule: self.matches("^[0-9A-Za-z][0-9A-Za-z-]*$")
                   message: expected letters, digits and '-', such as a UID
               retention:
-                description: The backups to keep. Deleting the resource deletes none.
+                description: How many backups are kept, and for how long. Deleting the ScheduledBackup does not delete its
+                  backups.
                 type: object
                 properties:
                   keepLast:
@@ -181,7 +182,7 @@ spec:
                     maximum: 10000
                     default: 7
                   keepFor:
-                    description: Time for which every backup is kept, however many there are.
+                    description: Minimum time for which each backup is kept, even if there are more than `keepLast` backups.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -257,7 +258,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -271,7 +272,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -309,7 +310,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -358,7 +359,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -367,7 +369,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -405,7 +407,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -448,11 +450,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -474,7 +476,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -530,7 +532,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -586,7 +588,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -617,7 +619,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -673,7 +675,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -736,7 +738,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -758,7 +760,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -814,7 +816,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -870,7 +872,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -901,7 +903,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -957,7 +959,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -1022,7 +1024,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -1059,13 +1061,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1092,7 +1096,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -1136,7 +1140,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1305,8 +1309,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -1448,7 +1452,8 @@ spec:
                 type: object
                 properties:
                   time:
-                    description: Time at which its run was created. It has everything that was confirmed and undelivered then.
+                    description: Time at which the backup's run was created. The backup has every message that was confirmed
+                      but not yet delivered at that time.
                     type: string
                     maxLength: 253
                     x-kubernetes-validations:
@@ -1463,7 +1468,8 @@ spec:
                     - rule: self.matches("^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{12}$")
                       message: expected the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0
                   location:
-                    description: The location that it was written to, for `spec.restoreFrom.location`. Absent if `name` is.
+                    description: Location of the backup, for use in `spec.restoreFrom.location`. Absent whenever `name` is
+                      absent.
                     type: string
                     maxLength: 512
                     x-kubernetes-validations:
@@ -1471,7 +1477,7 @@ spec:
                       message: expected s3://BUCKET/PATH, gs://BUCKET/PATH or abfss://CONTAINER@ACCOUNT.dfs.core.windows.net/PATH,
                         with letters, digits and '._=-' in the path
                   bytes:
-                    description: Size of the archive.
+                    description: Size of the backup archive, in bytes.
                     type: integer
                     minimum: 0
                     maximum: 9007199254740992
@@ -1497,11 +1503,11 @@ spec:
                     - Change
                     - Continuous
                   packOnly:
-                    description: True if the threshold started the run because the Spill was filling. Such a run does not
-                      apply `limits`.
+                    description: True if the run was started because the Spill was filling up. Such a run only compresses
+                      backlogs, and does not apply `limits`.
                     type: boolean
                   generation:
-                    description: Generation of the spec that started the run.
+                    description: The resource's `metadata.generation` at the time that the run was started.
                     type: integer
                     minimum: 0
                     maximum: 9007199254740992
@@ -1608,11 +1614,11 @@ spec:
                       - Change
                       - Continuous
                     packOnly:
-                      description: True if the threshold started the run because the Spill was filling. Such a run does not
-                        apply `limits`.
+                      description: True if the run was started because the Spill was filling up. Such a run only compresses
+                        backlogs, and does not apply `limits`.
                       type: boolean
                     generation:
-                      description: Generation of the spec that started the run.
+                      description: The resource's `metadata.generation` at the time that the run was started.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992

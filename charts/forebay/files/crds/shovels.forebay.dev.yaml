@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:744e42df8abef9635a845e38a09680b7fd94d9831d752509a7bb8c239e0788b7
+    forebay.dev/checksum: sha256:74029557db5a026fecfaa174d79c1342389e07afe27460eb72ef5cfc1de1a6ec
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -64,7 +64,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A service that moves messages from one service to another, at least once and in order. This schema is
-          from Forebay 0.10.0.
+          from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -134,7 +134,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -148,7 +148,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -186,7 +186,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -235,7 +235,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -244,7 +245,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -282,7 +283,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -325,11 +326,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -351,7 +352,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -407,7 +408,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -463,7 +464,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -494,7 +495,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -550,7 +551,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -613,7 +614,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -635,7 +636,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -691,7 +692,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -747,7 +748,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -778,7 +779,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -834,7 +835,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -899,7 +900,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -936,13 +937,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -969,7 +972,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -1013,7 +1016,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1182,8 +1185,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -1281,8 +1284,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1300,8 +1303,9 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .type
               clientNamespaces:
-                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
-                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                description: Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of
+                  the client's Secret. Such a client is admitted only by the services that list it in `clients`, or name it
+                  in an access rule.
                 type: object
                 maxProperties: 1000
                 additionalProperties:
@@ -1312,7 +1316,8 @@ spec:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
               serverNames:
-                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                description: Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's
+                  name.
                 type: array
                 items:
                   type: string
@@ -1380,8 +1385,8 @@ spec:
                               message: 'expected a URI such as /plant/oven-1/temp: letters, digits, ''_'', ''-'' and ''/'',
                                 not ending with ''/''; ''?'', ''*'' and ''**'' are wildcards'
                           maxSamples:
-                            description: Maximum unacknowledged samples, at which publishers are blocked. If omitted, a new
-                              subscription gets 100,000, and an existing one keeps its limit.
+                            description: Maximum number of unacknowledged samples in the subscription. At this limit, publishers
+                              are blocked. If omitted, a new subscription gets 100,000, and an existing one keeps its limit.
                             type: integer
                             minimum: 1
                             maximum: 10000000
@@ -1399,8 +1404,9 @@ spec:
                                 ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                               message: expected 1KB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                           maxStoredBytes:
-                            description: Maximum size in Redis, where a Compaction makes room for more samples. If a new subscription
-                              is given only this limit, the other two do not apply. If omitted, an existing one keeps it.
+                            description: Maximum memory that the subscription may use in Redis. A Compaction compresses its
+                              samples, so that more fit. If a new subscription is given only this limit, the defaults of `maxSamples`
+                              and `maxBytes` do not apply. If omitted, an existing subscription keeps its limit.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1414,8 +1420,8 @@ spec:
                         required:
                         - uri
                       replica:
-                        description: In Kubernetes, the number of the pod whose subscription is read. Each pod has its own
-                          subscriptions.
+                        description: Ordinal of the ConduitNode's pod whose subscription is read, in Kubernetes. Each pod
+                          has its own subscriptions.
                         type: integer
                         minimum: 0
                         maximum: 15
@@ -1435,7 +1441,8 @@ spec:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                           message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                       thread:
-                        description: Name of the thread. Senders get their receipts once the destination has confirmed.
+                        description: Name under which the shovel receives messages from the Router. A sender gets its delivery
+                          receipt once the shovel's destination has confirmed the message.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1514,16 +1521,16 @@ spec:
                         required:
                         - endpoint
                       address:
-                        description: Routing key to publish with. By default, each message keeps its own routing key. A router
-                          message uses its name, and a conduit sample uses its URI with dots for slashes.
+                        description: Routing key to publish with. By default, a Store's message keeps its own routing key.
+                          A Router's message uses its name. A conduit sample uses its URI, with slashes replaced by dots.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
                         - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
                           message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
                       exchange:
-                        description: 'Exchange to publish to. It is in the virtual host of the source queue, unless it has
-                          the form `HOST::NAME`. Default: `amq.topic` in the virtual host `/`.'
+                        description: 'Exchange to publish to, in the virtual host of the source queue. To choose the virtual
+                          host, write `HOST::NAME`. Default: `amq.topic` in the virtual host `/`.'
                         type: string
                         maxLength: 255
                         x-kubernetes-validations:
@@ -1555,7 +1562,7 @@ spec:
                       reason: FieldValueForbidden
                       fieldPath: .exchange
                   conduit:
-                    description: A URI of a ConduitNode.
+                    description: A ConduitNode, on which each message is published as a sample to one URI.
                     type: object
                     properties:
                       name:
@@ -1573,19 +1580,23 @@ spec:
                         - rule: self.matches("^/[A-Za-z0-9_/-]*[A-Za-z0-9_-]$")
                           message: expected a URI without wildcards, e.g. /plant/oven-1/setpoint
                       durable:
-                        description: Whether a durable subscription must store the samples. Otherwise, any subscriber is enough.
+                        description: Whether a sample counts as delivered only if a durable subscription stores it. If false,
+                          any subscriber is enough.
                         type: boolean
                         default: false
                       skipSuspended:
                         description: Whether to stop waiting for a suspended peer once another subscription has the samples.
-                          The node counts what that peer misses as lost. A gateway is still awaited.
+                          A peer is suspended while it is unreachable, but may still resume its session. The node counts the
+                          samples that it misses as lost. The shovel still waits for a gateway, which is a node that stores
+                          durable subscriptions.
                         type: boolean
                         default: false
                     required:
                     - name
                     - uri
                   router:
-                    description: A thread or group of a Router. The shovel sends as the thread `shovel.NAME`.
+                    description: A Router, which delivers the messages to a thread (a named endpoint) or a group of threads.
+                      The sender's name is `shovel.NAME`.
                     type: object
                     properties:
                       name:
@@ -1596,7 +1607,7 @@ spec:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                           message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                       thread:
-                        description: Thread that gets every message.
+                        description: Name of the Router thread (endpoint) to which every message is sent.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1610,8 +1621,9 @@ spec:
                         - rule: self.matches("^[A-Za-z0-9_][A-Za-z0-9_.:/+-]*(@[a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$")
                           message: expected NAME or NAME@DOMAIN, e.g. billing@west
                       messageName:
-                        description: Name of the messages. By default, a Store's message uses its routing key, a router message
-                          keeps its name, and a conduit sample uses its URI with dots for slashes.
+                        description: Name that each message is given when it is sent to the Router. By default, a Store's
+                          message uses its routing key, and a Router's message keeps its name. A conduit sample uses its URI,
+                          with slashes replaced by dots.
                         type: string
                         maxLength: 253
                         x-kubernetes-validations:
@@ -1727,8 +1739,8 @@ spec:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f.*#]+(\\.[^\\x00-\\x20\\x7f.*#]+)*$")
                       message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
                   exchange:
-                    description: 'Exchange to publish to. It is in the virtual host of the source queue, unless it has the
-                      form `HOST::NAME`. Default: `amq.topic` in the virtual host `/`.'
+                    description: 'Exchange to publish to, in the virtual host of the source queue. To choose the virtual host,
+                      write `HOST::NAME`. Default: `amq.topic` in the virtual host `/`.'
                     type: string
                     maxLength: 255
                     x-kubernetes-validations:
@@ -1764,8 +1776,8 @@ spec:
                   reason: FieldValueRequired
                   fieldPath: .address
               maxHops:
-                description: Number of Shovels that a message may pass, including this one. Beyond it the message is undeliverable,
-                  which ends a cycle. The count travels in the header `x-shovel-hops`.
+                description: Maximum number of Shovels that a message may pass through, including this one. A message that
+                  exceeds it is undeliverable, so it cannot loop forever. The header `x-shovel-hops` holds the count.
                 type: integer
                 minimum: 1
                 maximum: 1000
@@ -1872,8 +1884,8 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
-                      of `secretRef`. A self-signed certificate needs neither.
+                    description: Secret with the CAs that issued the server's certificate and the certificates of trusted
+                      clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
                     type: object
                     properties:
                       name:
@@ -1895,9 +1907,10 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
-                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
-                      DNS names, and accepts only client certificates from the operator.'
+                    description: 'Whether the custom certificate fully replaces the one from the operator. Default: true.
+                      If true, its CAs are trusted for client certificates with any name. If false, the service presents it
+                      only to clients that ask for one of its external DNS names, and accepts only client certificates from
+                      the operator.'
                     type: boolean
                 required:
                 - secretRef
@@ -2042,7 +2055,7 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                description: Clients that are listed in this namespace, but that this service refuses whatever its access
                   rules say.
                 type: array
                 items:
@@ -2064,7 +2077,8 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               lagSeconds:
-                description: Time for which the oldest of them has waited, in seconds. Rounded to two significant digits.
+                description: Time for which the oldest message in the source has waited, in seconds. Rounded to two significant
+                  digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1b488a290472c142ef1f5bbaadd69447eaa9b0f6bf48c56b3b46bf4c701b1d21
+    forebay.dev/checksum: sha256:f4bad0e115a2a4b7392f4451886e062a94baceeff3ba3df67ace2685dcf3f77f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -54,7 +54,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A Redis or Valkey server. Services move the backlogs that do not fit in their memory to its streams.
-          This schema is from Forebay 0.10.0.
+          This schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -132,8 +132,9 @@ spec:
                       message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 8GiB
                   memory:
-                    description: Memory for spilled entries. When it is full, the server refuses new entries. An Outfeed then
-                      keeps them on its own disk. If you raise it, keep `storage` at three times this size or more.
+                    description: Memory in which the Valkey server stores the services' backlogs. When the memory is full,
+                      the server refuses new entries. An Outfeed then keeps them on its own disk. If you raise this value,
+                      keep `storage` at least three times as large.
                     anyOf:
                     - type: integer
                     - type: string
@@ -198,7 +199,7 @@ spec:
                         type: object
                         properties:
                           nodeAffinity:
-                            description: Nodes to run on.
+                            description: Node affinity rules, as in a Pod.
                             type: object
                             properties:
                               requiredDuringSchedulingIgnoredDuringExecution:
@@ -212,7 +213,7 @@ spec:
                                       type: object
                                       properties:
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that a node's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -250,7 +251,7 @@ spec:
                                           maxItems: 64
                                           x-kubernetes-list-type: atomic
                                         matchFields:
-                                          description: Conditions on fields.
+                                          description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                           type: array
                                           items:
                                             type: object
@@ -299,7 +300,8 @@ spec:
                                   type: object
                                   properties:
                                     weight:
-                                      description: Weight of this preference relative to the others.
+                                      description: Weight of this node preference. The scheduler favors nodes with a higher
+                                        total weight.
                                       type: integer
                                       minimum: 1
                                       maximum: 100
@@ -308,7 +310,7 @@ spec:
                                       type: object
                                       properties:
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that a node's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -346,7 +348,7 @@ spec:
                                           maxItems: 64
                                           x-kubernetes-list-type: atomic
                                         matchFields:
-                                          description: Conditions on fields.
+                                          description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                           type: array
                                           items:
                                             type: object
@@ -389,11 +391,11 @@ spec:
                                 maxItems: 1000
                                 x-kubernetes-list-type: atomic
                           podAffinity:
-                            description: Pods to run near.
+                            description: Pod affinity rules, as in a Pod.
                             type: object
                             properties:
                               requiredDuringSchedulingIgnoredDuringExecution:
-                                description: Rules that must hold.
+                                description: Rules that a node must satisfy for the pod to be scheduled on it.
                                 type: array
                                 items:
                                   type: object
@@ -415,7 +417,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -471,7 +473,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -527,7 +529,7 @@ spec:
                                 maxItems: 1000
                                 x-kubernetes-list-type: atomic
                               preferredDuringSchedulingIgnoredDuringExecution:
-                                description: Rules that should hold.
+                                description: Rules that the scheduler tries to satisfy, but may violate.
                                 type: array
                                 items:
                                   type: object
@@ -558,7 +560,7 @@ spec:
                                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                               maxProperties: 64
                                             matchExpressions:
-                                              description: Conditions on labels.
+                                              description: Conditions that an object's labels must meet.
                                               type: array
                                               items:
                                                 type: object
@@ -615,7 +617,7 @@ spec:
                                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                               maxProperties: 64
                                             matchExpressions:
-                                              description: Conditions on labels.
+                                              description: Conditions that an object's labels must meet.
                                               type: array
                                               items:
                                                 type: object
@@ -679,7 +681,7 @@ spec:
                             type: object
                             properties:
                               requiredDuringSchedulingIgnoredDuringExecution:
-                                description: Rules that must hold.
+                                description: Rules that a node must satisfy for the pod to be scheduled on it.
                                 type: array
                                 items:
                                   type: object
@@ -701,7 +703,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -757,7 +759,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -813,7 +815,7 @@ spec:
                                 maxItems: 1000
                                 x-kubernetes-list-type: atomic
                               preferredDuringSchedulingIgnoredDuringExecution:
-                                description: Rules that should hold.
+                                description: Rules that the scheduler tries to satisfy, but may violate.
                                 type: array
                                 items:
                                   type: object
@@ -844,7 +846,7 @@ spec:
                                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                               maxProperties: 64
                                             matchExpressions:
-                                              description: Conditions on labels.
+                                              description: Conditions that an object's labels must meet.
                                               type: array
                                               items:
                                                 type: object
@@ -901,7 +903,7 @@ spec:
                                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                               maxProperties: 64
                                             matchExpressions:
-                                              description: Conditions on labels.
+                                              description: Conditions that an object's labels must meet.
                                               type: array
                                               items:
                                                 type: object
@@ -967,7 +969,7 @@ spec:
                           type: object
                           properties:
                             key:
-                              description: 'The key of the taint. Default: any.'
+                              description: 'Key of the node taint to tolerate. Default: any.'
                               type: string
                               maxLength: 317
                             operator:
@@ -1004,14 +1006,15 @@ spec:
                         maxItems: 1000
                         x-kubernetes-list-type: atomic
                       topologySpreadConstraints:
-                        description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this
-                          resource.
+                        description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts
+                          the pods of this resource.
                         type: array
                         items:
                           type: object
                           properties:
                             maxSkew:
-                              description: The largest difference between the numbers of pods in two domains.
+                              description: Maximum allowed difference between the pod counts of two topology domains, such
+                                as zones.
                               type: integer
                               minimum: 1
                               maximum: 2147483647
@@ -1038,7 +1041,7 @@ spec:
                                     pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                   maxProperties: 64
                                 matchExpressions:
-                                  description: Conditions on labels.
+                                  description: Conditions that an object's labels must meet.
                                   type: array
                                   items:
                                     type: object
@@ -1082,7 +1085,7 @@ spec:
                               maxItems: 1000
                               x-kubernetes-list-type: atomic
                             minDomains:
-                              description: The minimum number of domains.
+                              description: Minimum number of topology domains, such as zones, to spread the pods over.
                               type: integer
                               minimum: 1
                               maximum: 2147483647
@@ -1255,8 +1258,8 @@ spec:
                         x-kubernetes-list-map-keys:
                         - name
                       caFrom:
-                        description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                          a pod starts.
+                        description: CAs to trust in addition to those in the container image. They verify object storage,
+                          trackers and NNTP peers, and are read when a pod starts.
                         type: object
                         properties:
                           secretRef:
@@ -1339,9 +1342,9 @@ spec:
                 - always
                 default: everysec
               persistence:
-                description: Set to `optional` to accept a server without an append-only file, such as a hosted Redis. If
-                  that server restarts, an Outfeed rebuilds its backlogs from disk, but other services lose what was stored
-                  only there.
+                description: Whether the server must keep an append-only file. Set it to `optional` to accept a server without
+                  one, such as a hosted Redis. If that server restarts, an Outfeed rebuilds its backlogs from disk, but other
+                  services lose what was stored only there.
                 type: string
                 enum:
                 - required
@@ -1443,9 +1446,8 @@ spec:
                     - certificateFrom
                     - keyFrom
               purgePod:
-                description: 'Metadata, placement and identity of the Job that purges the keys of a deleted service in Kubernetes.
-                  Default: the labels, annotations, identity and resources in `managed.pod`, and the chart''s values under
-                  `service`.'
+                description: 'Pod settings of the Kubernetes Job that removes a deleted service''s keys from Redis. Default:
+                  the labels, annotations, identity and resources in `managed.pod`, and the chart''s values under `service`.'
                 type: object
                 properties:
                   labels:
@@ -1489,7 +1491,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -1503,7 +1505,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1541,7 +1543,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1590,7 +1592,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -1599,7 +1602,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1637,7 +1640,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1680,11 +1683,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -1706,7 +1709,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1762,7 +1765,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -1818,7 +1821,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -1849,7 +1852,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -1905,7 +1908,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -1968,7 +1971,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -1990,7 +1993,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -2046,7 +2049,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -2102,7 +2105,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -2133,7 +2136,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -2189,7 +2192,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -2254,7 +2257,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -2291,13 +2294,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -2324,7 +2329,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -2368,7 +2373,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -2537,8 +2542,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -2738,8 +2743,8 @@ spec:
                       - rule: self.matches("^[0-9A-Za-z-]+$")
                         message: expected letters, digits and '-'
                     detachedAt:
-                      description: Time at which the service was found to be deleted. Its keys are purged `spec.detachedRetention`
-                        later.
+                      description: Time at which the operator noticed that the service was deleted. Its Redis keys are purged
+                        `spec.detachedRetention` after this time.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
@@ -2754,7 +2759,7 @@ spec:
                 x-kubernetes-list-map-keys:
                 - uid
               serviceCount:
-                description: Number of entries in `services`.
+                description: Number of services that have keys in the Spill, as listed in `services`.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2791,7 +2796,7 @@ spec:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                         message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                     name:
-                      description: Type and name of the receiver that the backlog waits for, e.g. `peer east`.
+                      description: Type and name of the receiver whose undelivered messages form the backlog, e.g. `peer east`.
                       type: string
                       maxLength: 255
                     memoryBytes:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:32a2e4ee237a10e9f482feeac1e32c011443e2e837c114c756da2fee08a277b5
+    forebay.dev/checksum: sha256:7578afd549f91c85902d107cab58f2948666fdb717b08e76191052be53558f19
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: An exchange of a Store, which routes published messages to queues. This schema is from Forebay 0.10.0.
+        description: An exchange of a Store, which routes published messages to queues. This schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -119,7 +119,7 @@ spec:
                 - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                   message: expected a name without control characters
               hashProperty:
-                description: Property to hash instead of the routing key.
+                description: Message property that an `x-consistent-hash` exchange hashes instead of the routing key.
                 type: string
                 enum:
                 - correlation_id
@@ -163,7 +163,7 @@ spec:
                         message: expected text without control characters
                       default: ''
                     headers:
-                      description: Header values for a `headers` exchange.
+                      description: Header values that a message must have to match this binding. Used by a `headers` exchange.
                       type: object
                       maxProperties: 32
                       additionalProperties:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0b6e2b99f5f42629d04873d375c2d48865bdf9be4ebf4f8f466c68c23a708d79
+    forebay.dev/checksum: sha256:461ec258ab527f884ded1649a6ea924b6478aad74a5fab29cd3a903b206e7acb
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -43,7 +43,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Queues, exchanges and bindings that a Store declares once. Clients can then change or delete them. This
-          schema is from Forebay 0.10.0.
+          schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -104,8 +104,8 @@ spec:
                         message: expected a name without control characters
                       default: direct
                     durable:
-                      description: Whether the exchange survives a restart even without a binding to a durable queue or another
-                        exchange.
+                      description: Whether the exchange always survives a restart. If false, it survives only if it has a
+                        binding to a durable queue or another exchange.
                       type: boolean
                       default: true
                     autoDelete:
@@ -156,20 +156,20 @@ spec:
                 maxItems: 1000
                 x-kubernetes-list-type: atomic
               bindings:
-                description: Bindings to declare, once both of their ends exist.
+                description: Bindings to declare. Each is declared once its source and its destination exist.
                 type: array
                 items:
                   type: object
                   properties:
                     source:
-                      description: Name of the exchange.
+                      description: Name of the exchange from which the binding routes messages.
                       type: string
                       maxLength: 255
                       x-kubernetes-validations:
                       - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                         message: expected a name without control characters
                     destination:
-                      description: Name of the queue or exchange that receives its messages.
+                      description: Name of the queue or exchange to which the binding routes messages.
                       type: string
                       maxLength: 255
                       x-kubernetes-validations:
@@ -183,7 +183,7 @@ spec:
                       - exchange
                       default: queue
                     routingKey:
-                      description: Routing key, pattern or weight, according to the type of the exchange.
+                      description: Routing key of the binding. It is a pattern for a `topic` exchange, and a weight for `x-consistent-hash`.
                       type: string
                       maxLength: 255
                       x-kubernetes-validations:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:dadf45e89365519efff06cbb6e647e4d29c88e3554dd39cf487c6ad7fb0efbf5
+    forebay.dev/checksum: sha256:287fe681593a9d6f34a1963baccd8a7ecc3591c18b1360c8513686aaf4652c0c
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -52,7 +52,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Settings for the present and future queues and exchanges of a Store whose names match a pattern. This
-          schema is from Forebay 0.10.0.
+          schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -123,8 +123,8 @@ spec:
                 - rule: '''''.find(self) == '''''
                   message: expected a regular expression in RE2 syntax (no lookaround or backreferences), e.g. .* or ^orders
               applyTo:
-                description: Kinds of objects to which the policy applies. A StoreQueue with `alwaysPersistent` counts as
-                  a quorum queue.
+                description: Kinds of objects to which the policy applies, such as queues or exchanges. A StoreQueue with
+                  `alwaysPersistent` counts as a quorum queue.
                 type: string
                 enum:
                 - All
@@ -157,7 +157,8 @@ spec:
                     + '0s').getMilliseconds()) <= 315360000000
                   message: expected 0s to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
               expires:
-                description: Time without use after which a declared queue is deleted, and a StoreQueue is emptied.
+                description: Time after which an unused queue expires. A queue that a client declared is deleted, and a StoreQueue
+                  is emptied.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -222,7 +223,8 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .address
               deadLetterKey:
-                description: Routing key of dead letters, only for queues that have a dead-letter exchange from another source.
+                description: Routing key of dead letters. It applies only to queues whose dead-letter exchange is set outside
+                  this policy.
                 type: string
                 maxLength: 255
                 x-kubernetes-validations:
@@ -235,7 +237,8 @@ spec:
                 - AtLeastOnce
                 - AtMostOnce
               deliveryLimit:
-                description: Maximum number of deliveries of a message. 0 lifts the Store's `queueDefaults.quorumDeliveryLimit`.
+                description: Maximum number of deliveries of a message. With 0, the default limit in the Store's `queueDefaults.quorumDeliveryLimit`
+                  does not apply.
                 type: integer
                 minimum: 0
                 maximum: 65535

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1d9754fe3d8b83b2039a5f8fa28b8d7c7a524d6dd7964f84e61d701e9186ffe3
+    forebay.dev/checksum: sha256:0275862dfd43a014c8cd2cafbb7b7ce9c30523bb01cab0c72c339b070c284f10
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -59,7 +59,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A queue of a Store, with the routing keys that it receives, its limits and its handling of failed messages.
-          This schema is from Forebay 0.10.0.
+          This schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -138,7 +138,7 @@ spec:
                 maxItems: 1000
                 x-kubernetes-list-type: set
               exchangeBindings:
-                description: Bindings to other exchanges.
+                description: Bindings through which the queue receives messages from exchanges that you name, such as `amq.direct`.
                 type: array
                 items:
                   type: object
@@ -160,7 +160,7 @@ spec:
                         message: expected text without control characters
                       default: ''
                     headers:
-                      description: Header values for a `headers` exchange.
+                      description: Header values that a message must have to match this binding. Used by a `headers` exchange.
                       type: object
                       maxProperties: 32
                       additionalProperties:
@@ -514,22 +514,23 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               settings:
-                description: The effective values of the settings that policies can change. Absent if the spec alone determines
-                  them.
+                description: Values of the queue's settings after policies are applied. Only settings that policies can change
+                  are listed. Absent if the spec alone determines them.
                 type: array
                 items:
                   type: object
                   properties:
                     name:
-                      description: Name of the field.
+                      description: Name of the queue setting, as in a StoreQueue's spec.
                       type: string
                       maxLength: 64
                     value:
-                      description: Its value.
+                      description: Value of the setting.
                       type: string
                       maxLength: 300
                     source:
-                      description: '`resource`, `Store default`, `policy NAME` or `operator policy NAME`.'
+                      description: 'Where the value comes from: `resource`, `Store default`, `policy NAME` or `operator policy
+                        NAME`.'
                       type: string
                       maxLength: 600
                   required:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1dabe88db83df12cb10c7a967618067b68c538b1c4b67358c58100f9b4e3f9d0
+    forebay.dev/checksum: sha256:33136d9899224fde5e9523596e1228d2de26dfb8afdc1afc76d8cf76b9511e90
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -68,7 +68,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A message broker whose queues keep messages until they are acknowledged. This schema is from Forebay
-          0.10.0.
+          0.11.0.
         type: object
         required:
         - spec
@@ -138,7 +138,7 @@ spec:
                     type: object
                     properties:
                       nodeAffinity:
-                        description: Nodes to run on.
+                        description: Node affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
@@ -152,7 +152,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -190,7 +190,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -239,7 +239,8 @@ spec:
                               type: object
                               properties:
                                 weight:
-                                  description: Weight of this preference relative to the others.
+                                  description: Weight of this node preference. The scheduler favors nodes with a higher total
+                                    weight.
                                   type: integer
                                   minimum: 1
                                   maximum: 100
@@ -248,7 +249,7 @@ spec:
                                   type: object
                                   properties:
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that a node's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -286,7 +287,7 @@ spec:
                                       maxItems: 64
                                       x-kubernetes-list-type: atomic
                                     matchFields:
-                                      description: Conditions on fields.
+                                      description: Conditions that a node's fields, such as `metadata.name`, must meet.
                                       type: array
                                       items:
                                         type: object
@@ -329,11 +330,11 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                       podAffinity:
-                        description: Pods to run near.
+                        description: Pod affinity rules, as in a Pod.
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -355,7 +356,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -411,7 +412,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -467,7 +468,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -498,7 +499,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -554,7 +555,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -617,7 +618,7 @@ spec:
                         type: object
                         properties:
                           requiredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that must hold.
+                            description: Rules that a node must satisfy for the pod to be scheduled on it.
                             type: array
                             items:
                               type: object
@@ -639,7 +640,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -695,7 +696,7 @@ spec:
                                         pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                       maxProperties: 64
                                     matchExpressions:
-                                      description: Conditions on labels.
+                                      description: Conditions that an object's labels must meet.
                                       type: array
                                       items:
                                         type: object
@@ -751,7 +752,7 @@ spec:
                             maxItems: 1000
                             x-kubernetes-list-type: atomic
                           preferredDuringSchedulingIgnoredDuringExecution:
-                            description: Rules that should hold.
+                            description: Rules that the scheduler tries to satisfy, but may violate.
                             type: array
                             items:
                               type: object
@@ -782,7 +783,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -838,7 +839,7 @@ spec:
                                             pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                                           maxProperties: 64
                                         matchExpressions:
-                                          description: Conditions on labels.
+                                          description: Conditions that an object's labels must meet.
                                           type: array
                                           items:
                                             type: object
@@ -903,7 +904,7 @@ spec:
                       type: object
                       properties:
                         key:
-                          description: 'The key of the taint. Default: any.'
+                          description: 'Key of the node taint to tolerate. Default: any.'
                           type: string
                           maxLength: 317
                         operator:
@@ -940,13 +941,15 @@ spec:
                     maxItems: 1000
                     x-kubernetes-list-type: atomic
                   topologySpreadConstraints:
-                    description: Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource.
+                    description: Topology spread constraints, as in a Pod. A constraint without `labelSelector` counts the
+                      pods of this resource.
                     type: array
                     items:
                       type: object
                       properties:
                         maxSkew:
-                          description: The largest difference between the numbers of pods in two domains.
+                          description: Maximum allowed difference between the pod counts of two topology domains, such as
+                            zones.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -973,7 +976,7 @@ spec:
                                 pattern: ^([A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?)?$
                               maxProperties: 64
                             matchExpressions:
-                              description: Conditions on labels.
+                              description: Conditions that an object's labels must meet.
                               type: array
                               items:
                                 type: object
@@ -1017,7 +1020,7 @@ spec:
                           maxItems: 1000
                           x-kubernetes-list-type: atomic
                         minDomains:
-                          description: The minimum number of domains.
+                          description: Minimum number of topology domains, such as zones, to spread the pods over.
                           type: integer
                           minimum: 1
                           maximum: 2147483647
@@ -1186,8 +1189,8 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                   caFrom:
-                    description: CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when
-                      a pod starts.
+                    description: CAs to trust in addition to those in the container image. They verify object storage, trackers
+                      and NNTP peers, and are read when a pod starts.
                     type: object
                     properties:
                       secretRef:
@@ -1285,8 +1288,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -1304,8 +1307,9 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .type
               clientNamespaces:
-                description: For a name in `clients`, another managed namespace in which the operator keeps a copy of its
-                  Secret. Only the services that list such a client, or name it in an access rule, admit it.
+                description: Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of
+                  the client's Secret. Such a client is admitted only by the services that list it in `clients`, or name it
+                  in an access rule.
                 type: object
                 maxProperties: 1000
                 additionalProperties:
@@ -1316,7 +1320,8 @@ spec:
                 - rule: '!("kubectl" in self)'
                   message: kubectl is reserved; use another key
               serverNames:
-                description: Further DNS names for the certificate that the operator issues, such as that of a load balancer.
+                description: Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's
+                  name.
                 type: array
                 items:
                   type: string
@@ -1959,8 +1964,9 @@ spec:
                           minimum: 1
                           maximum: 65535
                         quorumPriorities:
-                          description: Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4. Such
-                            a queue delivers two messages with a priority above 4 for each other message.
+                          description: Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4. A
+                            message with a priority above 4 has high priority. Such a queue delivers two high-priority messages
+                            for each normal one.
                           type: boolean
                           default: false
                   required:
@@ -1991,8 +1997,9 @@ spec:
                     minimum: 1
                     maximum: 65535
                   quorumPriorities:
-                    description: Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4. Such a queue
-                      delivers two messages with a priority above 4 for each other message.
+                    description: Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4. A message
+                      with a priority above 4 has high priority. Such a queue delivers two high-priority messages for each
+                      normal one.
                     type: boolean
                     default: false
                 default:
@@ -2022,8 +2029,8 @@ spec:
                     maxItems: 4
                     x-kubernetes-list-type: atomic
                   ignoreUnknownLogins:
-                    description: Whether a client whose user name has no password in the Store is treated as a client without
-                      credentials.
+                    description: Whether an MQTT client is treated as anonymous if the Store has no password for its user
+                      name.
                     type: boolean
                     default: false
                   usernameAsClientIdListeners:
@@ -2088,8 +2095,8 @@ spec:
                     maximum: 1000
                     default: 1000
                   maxBacklogBytes:
-                    description: Maximum total size of the backlogs of all sessions. A message that several sessions wait
-                      for counts once. Beyond it, `backlogOverflow` applies.
+                    description: Maximum total size of the messages that wait for delivery to all MQTT sessions. A message
+                      counts once, even if several sessions wait for it. Beyond this size, `backlogOverflow` applies.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2145,7 +2152,8 @@ spec:
                     default: false
                   keepRefusedMessages:
                     description: Whether to keep refused messages in the queue `amq.mqtt.refused`. This applies to MQTT 3
-                      messages with QoS 1 or 2 whose topic is forbidden or invalid. In all other respects, it acts like `dropRefusedMessages`.
+                      messages with QoS 1 or 2 whose topic is forbidden or invalid. Setting it also turns on `dropRefusedMessages`,
+                      so the client gets an acknowledgement and stays connected.
                     type: boolean
                     default: false
                   publishPresence:
@@ -2186,8 +2194,8 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs of the server's certificate and of trusted clients. Defaults to `ca.crt`
-                      of `secretRef`. A self-signed certificate needs neither.
+                    description: Secret with the CAs that issued the server's certificate and the certificates of trusted
+                      clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
                     type: object
                     properties:
                       name:
@@ -2209,9 +2217,10 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: 'Whether the certificate replaces the operator''s, so that its CAs can issue any client''s
-                      name. Default: true. If false, the service presents it only to clients that ask for one of its external
-                      DNS names, and accepts only client certificates from the operator.'
+                    description: 'Whether the custom certificate fully replaces the one from the operator. Default: true.
+                      If true, its CAs are trusted for client certificates with any name. If false, the service presents it
+                      only to clients that ask for one of its external DNS names, and accepts only client certificates from
+                      the operator.'
                     type: boolean
                 required:
                 - secretRef
@@ -2328,9 +2337,9 @@ spec:
                     - rule: self.matches("^[0-9]{8}T[0-9]{6}Z-[0-9a-f]{12}$")
                       message: expected the name of a backup, e.g. 20261128T030000Z-3f2a9c1e77b0
                   allowEmpty:
-                    description: Whether to start without data if there is no latest backup, so that one manifest both installs
-                      and recovers. A mistyped path has no backups either, so remove this field once the first backup exists.
-                      An unreachable server or a missing bucket is always an error.
+                    description: Whether the service starts empty if the location has no backup yet. One manifest then serves
+                      both for the first installation and for recovery. A mistyped path has no backups either, so remove this
+                      field once the first backup exists. An unreachable server or a missing bucket is always an error.
                     type: boolean
                     default: false
                 required:
@@ -2399,8 +2408,9 @@ spec:
                 type: object
                 properties:
                   maxSize:
-                    description: 'Maximum size of a message, including its headers. Larger messages are refused. So are messages
-                      above (`memory.limit` - 64 MiB) / 12: the default size needs a limit of at least 256 MiB.'
+                    description: 'Maximum size of a message, including its headers. Larger messages are refused. The Store''s
+                      memory limits the size too: a message cannot exceed (`memory.limit` - 64 MiB) / 12. The default size
+                      therefore needs a `memory.limit` of at least 256 MiB.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -2439,8 +2449,9 @@ spec:
                 maximum: 5
                 default: 1
               acceptOutdatedReplica:
-                description: Lets a Store without mirrors serve a volume that was a replica, and so may lack messages. Set
-                  it to the value in the `ReplicaOutdated` message, which applies to that data only.
+                description: Lets a Store without mirrors start from a volume that used to be a replica, and may therefore
+                  lack messages. Set it to the value that the `ReplicaOutdated` error shows. That value permits only this
+                  particular data.
                 type: string
                 maxLength: 32
                 x-kubernetes-validations:
@@ -2507,7 +2518,7 @@ spec:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                         message: expected an RFC 1123 label, e.g. default
                     virtualHost:
-                      description: The only virtual host that the namespace's resources may use.
+                      description: Virtual host to which the granted namespace's queues, exchanges and users are confined.
                       type: string
                       maxLength: 255
                       x-kubernetes-validations:
@@ -2527,7 +2538,7 @@ spec:
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                     read:
-                      description: Further names that the namespace may consume from, purge and bind to.
+                      description: Names, in addition to `names`, that the namespace may consume from, purge and bind to.
                       type: array
                       items:
                         type: string
@@ -2538,7 +2549,8 @@ spec:
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                     write:
-                      description: Further names that the namespace may publish to.
+                      description: Names, in addition to `names`, that the namespace may publish to, e.g. exchanges or routing
+                        keys.
                       type: array
                       items:
                         type: string
@@ -2549,8 +2561,8 @@ spec:
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                     maxResources:
-                      description: Maximum number of resources that the namespace may create in this Store. Their specs may
-                        take 2 KiB each on average.
+                      description: Maximum number of resources that the namespace may create in this Store. The total size
+                        of their specs is limited to this number times 2 KiB.
                       type: integer
                       minimum: 1
                       maximum: 5000
@@ -2600,8 +2612,8 @@ spec:
                     minItems: 1
                     x-kubernetes-list-type: atomic
                   loadBalancerClass:
-                    description: 'Implementation of the load balancer. A change replaces it, usually with a new address. Default:
-                      the cluster''s.'
+                    description: 'Load balancer class of the Service. A change replaces the load balancer, which usually changes
+                      its address. Default: the cluster''s.'
                     type: string
                     maxLength: 317
                     x-kubernetes-validations:
@@ -2743,7 +2755,7 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that a service of the namespace lists, but that this one refuses whatever its access
+                description: Clients that are listed in this namespace, but that this service refuses whatever its access
                   rules say.
                 type: array
                 items:
@@ -2764,7 +2776,7 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               limits:
-                description: Use of the first 100 limits of virtual hosts and users.
+                description: Current usage of the limits that are set on virtual hosts and users. The first 100 are listed.
                 type: array
                 items:
                   type: object
@@ -2778,16 +2790,16 @@ spec:
                       type: string
                       maxLength: 255
                     resource:
-                      description: What is counted, e.g. `connections`.
+                      description: The quantity that the limit applies to, e.g. `connections`.
                       type: string
                       maxLength: 32
                     used:
-                      description: Amount in use. Rounded to two significant digits.
+                      description: Current amount of the limited quantity. Rounded to two significant digits.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
                     limit:
-                      description: The limit.
+                      description: Configured maximum of the limited quantity.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992
@@ -2823,24 +2835,25 @@ spec:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected in-sync/total, e.g. 2/3
               readers:
-                description: The first 2,000 queues that Compactions have claimed.
+                description: The queues that Compactions have claimed for their exclusive use, each with its Compaction. At
+                  most 2,000 are listed.
                 type: array
                 items:
                   type: object
                   properties:
                     source:
-                      description: Name of the queue, or `POD/NAME` of the subscription.
+                      description: Name of the queue that is read, or `POD/NAME` for a durable subscription.
                       type: string
                       maxLength: 1024
                     namespace:
-                      description: Namespace of the resource.
+                      description: Namespace of the Compaction or Shovel.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:
                       - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                         message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                     name:
-                      description: Name of the resource, which may have been deleted.
+                      description: Name of the Compaction or Shovel, which may have been deleted.
                       type: string
                       maxLength: 253
                       x-kubernetes-validations:

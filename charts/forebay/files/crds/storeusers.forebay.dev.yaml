@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ab8b189c06b6ae8799d9387ce3a08024116ac9e92569abfbd1b048ba4403be5f
+    forebay.dev/checksum: sha256:e6a96e8b0f0ec2c994d465897c89cb2b61d7a92f2d2ca7600a3f19c8b6098b55
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -43,7 +43,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: An account for the gRPC, AMQP and MQTT clients of a Store, with its permissions. This schema is from
-          Forebay 0.10.0.
+          Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -146,7 +146,7 @@ spec:
                 required:
                 - secretRef
               secondPasswordFrom:
-                description: Source of a password that is also accepted, during a rotation.
+                description: Source of a second valid password, so that clients can use the old or the new one during a rotation.
                 type: object
                 properties:
                   secretRef:
@@ -291,8 +291,8 @@ spec:
                           ^orders
                       default: ''
                     write:
-                      description: Regular expression for the exchanges that the user may publish to. It must also match the
-                        destination of each binding that the user creates. If empty, none.
+                      description: Regular expression for the exchanges that the user may publish to. If empty, none are allowed.
+                        To create a binding, the user also needs this expression to match the binding's destination.
                       type: string
                       maxLength: 1024
                       x-kubernetes-validations:
@@ -376,8 +376,8 @@ spec:
                             maxItems: 250
                             x-kubernetes-list-type: atomic
                           subscribe:
-                            description: Topics that the client may receive. A wider subscription is accepted, and delivers
-                              only these.
+                            description: Topics that the client may receive. It may subscribe with a wider filter, but gets
+                              only messages on these topics.
                             type: array
                             items:
                               type: string
@@ -402,9 +402,9 @@ spec:
                 - virtualHost
               tags:
                 description: Administrative rights. With `management` or `policymaker`, the user can list all objects of its
-                  virtual hosts. With `monitoring`, it can also list their connections, and with `administrator` close them.
-                  These tags give no access to messages. With `impersonator`, the user may name another sender in the messages
-                  that it publishes, as a Shovel or a replay does.
+                  virtual hosts. With `monitoring`, it can also list the connections to those virtual hosts. With `administrator`,
+                  it can also close them. These tags give no access to messages. With `impersonator`, the user may publish
+                  messages that name another user as their sender. Shovels and replay jobs do that.
                 type: array
                 items:
                   type: string
