@@ -19,9 +19,14 @@ REGISTRY ?= localhost
 IMAGE_PREFIX := $(shell tr '[:upper:]' '[:lower:]' <<< '$(REGISTRY)')
 IMAGE ?= $(IMAGE_PREFIX)/forebay:$(VERSION)
 SPARK_IMAGE ?= $(IMAGE_PREFIX)/forebay-spark:$(VERSION)
+# VERSION=COMMIT for each release, oldest first.
+RELEASES = $(shell sed -n '/^[0-9]/s/  */=/p' tests/releases.txt)
+# $(call commit_of,X) is the commit of the released version X. Any other git revision stays as it is.
+commit_of = $(or $(patsubst $(1)=%,%,$(filter $(1)=%,$(RELEASES))),$(1))
 # The commits from which tests/e2e upgrades.
-LAST_RELEASE := 0aecfc50
-OLDER_RELEASES := 84a5cdb f5426c90 8fb472d3 913130e8 fe767f64 7d82d7c8 22df7d3c 69ca4d82
+RELEASE_COMMITS = $(foreach release,$(RELEASES),$(lastword $(subst =, ,$(release))))
+LAST_RELEASE = $(lastword $(RELEASE_COMMITS))
+OLDER_RELEASES = $(filter-out $(lastword $(RELEASE_COMMITS)),$(RELEASE_COMMITS))
 DIST ?= build/dist
 HELM ?= helm
 # Builds the image: docker, podman or buildah, whichever is installed.
@@ -31,10 +36,6 @@ PLATFORMS ?= linux/amd64,linux/arm64
 SERVICE_BUILD = --target service $(if $(BASE),--build-arg BASE=$(BASE)) -f Containerfile .
 SPARK_BUILD = --target spark $(if $(SPARK_BASE),--build-arg SPARK_BASE=$(SPARK_BASE)) $(if $(S3),--build-arg S3=$(S3)) \
 	$(if $(MICROMAMBA),--build-arg MICROMAMBA=$(MICROMAMBA)) -f Containerfile .
-
-.PHONY: help
-help: ## List the targets
-	@grep -hE '^[a-z][a-z0-9-]*:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "  make %-16s %s\n", $$1, $$2}'
 
 $(VENV)/.created:
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
@@ -62,18 +63,132 @@ NO_WHEEL := has no wheel for this Python and platform, so it is compiled. That t
 	the Python headers and, for some packages, Rust and OpenSSL. To use another Python, run make clean, and then \
 	make with PYTHON=python3.13.
 
+SELECTION = $(if $(AREA),--area='$(AREA)') $(ARGS)
+ALL_TESTS = $(BIN)/pytest --numprocesses $(ALL_WORKERS) $(SELECTION)
+E2E_TESTS = FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e $(SELECTION)
+QUICK_TESTS = FEW_EXAMPLES=1 $(BIN)/pytest --numprocesses $(QUICK_WORKERS) $(SELECTION) -m 'not slow and not external'
+
+CHANGES = PYTHONPATH="$(CURDIR)/tests" $(BIN)/python -m support.changes
+
+# `make help` prints each line that begins with ##@ as a heading, and the text after ## as a target's description.
+##@ Everyday work
+
 .PHONY: venv
 venv: $(VENV)/.ready ## Install all dependencies from uv.lock into the virtual environment
-
-.PHONY: venv-commands
-venv-commands: $(VENV)/.ready-commands ## Install only what `forebay` and `kubectl forebay` need
-
-.PHONY: venv-demo
-venv-demo: $(VENV)/.ready-demo
 
 .PHONY: run
 run: venv-demo ## Send orders over gRPC, AMQP and MQTT to a worker, a table and a query; then call all five services, and compact a backlog
 	@$(BIN)/python examples/pipeline/demo.py
+
+.PHONY: test
+test: venv ## Run the quick tests, which need no other program and no root; AREA=router runs all tests of one area instead
+	$(if $(AREA),$(ALL_TESTS),$(QUICK_TESTS))
+
+.PHONY: test-changed
+test-changed: venv ## Run the quick and then the slow tests that the changes since their last pass can affect; TIER=quick stops after the first
+	$(if $(filter-out quick slow,$(TIER)),$(error TIER is '$(TIER)': use quick or slow))
+	@$(if $(filter slow,$(TIER)),,FEW_EXAMPLES=1 $(CHANGES).run_changed quick --workers $(QUICK_WORKERS))
+	@$(if $(filter quick,$(TIER)),,$(CHANGES).run_changed slow --workers $(ALL_WORKERS))
+
+.PHONY: format
+format: venv ## Format the code
+	$(BIN)/ruff format .
+	$(BIN)/ruff check --fix-only --quiet .
+
+.PHONY: check
+check: venv manual ## Check format, lint, types, layers, protos, generated files and the manual
+	$(BIN)/ruff format --check .
+	$(BIN)/ruff check .
+	$(BIN)/codespell
+	$(BIN)/mypy
+	$(BIN)/lint-imports --no-cache
+	$(BIN)/buf lint protos
+	$(BIN)/python protos/generate.py --check
+	$(BIN)/python charts/forebay/generate_crds.py --check
+	$(BIN)/python docs/_generate/generate_version.py --check
+	$(BIN)/python docs/_generate/generate_resources.py --check
+	$(BIN)/python docs/_generate/generate_cli.py --check
+	$(BIN)/python docs/_generate/generate_grpc.py --check
+	$(BIN)/python docs/_generate/generate_python_api.py --check
+	$(BIN)/python docs/_generate/generate_chart.py --check
+	$(BIN)/python docs/_generate/generate_from_innfeed.py --check
+	$(BIN)/python docs/_generate/generate_queue_settings.py --check
+	$(BIN)/python docs/_generate/generate_memory.py --check
+	$(BIN)/python docs/_generate/generate_performance_chart.py --check
+
+.PHONY: clean
+clean: ## Remove caches and the virtual environment
+	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .forebay build
+
+.PHONY: help
+help: ## List the targets
+	@awk -F ':.*## ' '/^##@ / {printf "\n%s\n", substr($$0, 5)} \
+		/^[a-z][a-z0-9-]*:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+##@ More tests
+
+.PHONY: test-quick
+test-quick: venv ## Run only the quick tests in the files of one area, such as AREA=router
+	$(QUICK_TESTS) --by-path
+
+.PHONY: test-unit
+test-unit: venv ## Run only the quick unit tests
+	$(QUICK_TESTS) tests/unit
+
+.PHONY: test-all
+test-all: venv ## Run the slow tests and those against external programs too (SCALE=10 for the full sizes)
+	$(ALL_TESTS)
+
+.PHONY: test-slow
+test-slow: venv ## Run only the tests that `make test` leaves out
+	$(ALL_TESTS) -m 'slow or external'
+
+.PHONY: test-long
+test-long: venv ## Run only the tests of `make test-all` that are marked `long`; AREA selects one area
+	$(ALL_TESTS) -m long $(if $(AREA),|| { [[ $$? == 5 ]] && echo "This area has no such long tests"; })
+
+.PHONY: mutate
+mutate: venv ## Try COUNT (40) wrong changes of the lines in PATHS that differ from the version or commit BASE (the last release) against the quick tests
+	@FEW_EXAMPLES=1 $(CHANGES).mutate --base '$(call commit_of,$(or $(BASE),$(LAST_RELEASE)))' --count '$(or $(COUNT),40)' \
+		--seed "$(or $(SAMPLE),$$(git rev-parse HEAD))" --workers $(QUICK_WORKERS) $(PATHS)
+
+.PHONY: test-package
+test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
+	$(BIN)/pytest tests/package $(SELECTION)
+
+.PHONY: test-newest-tables
+test-newest-tables: venv ## Run the quick tests of the tables with the newest libraries that forebay-spark allows
+	$(BIN)/uv pip install --quiet --python $(BIN)/python --upgrade --target $(VENV)/newest --requirements spark/pyproject.toml
+	PYTHONPATH="$(abspath $(VENV))/newest" $(QUICK_TESTS) tests/unit/spark
+
+##@ Generated files and the manual
+
+.PHONY: protos
+protos: venv ## Generate services/forebay/pb from protos/
+	$(BIN)/python protos/generate.py
+
+.PHONY: crds
+crds: venv ## Generate the custom resource definitions of the chart
+	$(BIN)/python charts/forebay/generate_crds.py
+
+.PHONY: docs
+docs: venv ## Generate the reference pages and the performance chart of docs/, and copy the version
+	$(BIN)/python docs/_generate/generate_version.py
+	$(BIN)/python docs/_generate/generate_resources.py
+	$(BIN)/python docs/_generate/generate_cli.py
+	$(BIN)/python docs/_generate/generate_grpc.py
+	$(BIN)/python docs/_generate/generate_python_api.py
+	$(BIN)/python docs/_generate/generate_chart.py
+	$(BIN)/python docs/_generate/generate_from_innfeed.py
+	$(BIN)/python docs/_generate/generate_queue_settings.py
+	$(BIN)/python docs/_generate/generate_memory.py
+	$(BIN)/python docs/_generate/generate_performance_chart.py
+
+.PHONY: manual
+manual: venv ## Build the manual into build/manual; a broken link is an error
+	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
+
+##@ Tour and optional installations
 
 # Only from the command line, because many shells export a NAMESPACE or a REGISTRY for other purposes.
 NAMESPACE := tour
@@ -88,49 +203,42 @@ tour: venv-commands ## Build the images, and run docs/tour.md on the current clu
 tour-clean: venv-commands ## Remove what `make tour` created in that cluster
 	@$(TOUR) --clean $(ARGS)
 
-SELECTION = $(if $(AREA),--area='$(AREA)') $(ARGS)
-ALL_TESTS = $(BIN)/pytest --numprocesses $(ALL_WORKERS) $(SELECTION)
-E2E_TESTS = FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e $(SELECTION)
-QUICK_TESTS = FEW_EXAMPLES=1 $(BIN)/pytest --numprocesses $(QUICK_WORKERS) $(SELECTION) -m 'not slow and not external'
+.PHONY: venv-commands
+venv-commands: $(VENV)/.ready-commands ## Install only what `forebay` and `kubectl forebay` need
 
-.PHONY: test
-test: venv ## Run the quick tests, which need no other program and no root; AREA=router runs all tests of one area instead
-	$(if $(AREA),$(ALL_TESTS),$(QUICK_TESTS))
+.PHONY: venv-demo
+venv-demo: $(VENV)/.ready-demo
 
-.PHONY: test-quick
-test-quick: venv ## Run only the quick tests in the files of one area, such as AREA=router
-	$(QUICK_TESTS) --by-path
+.PHONY: s3-libraries
+s3-libraries: venv ## Download hadoop-aws and the AWS SDK (690 MB) into ~/.cache/forebay, for s3a:// URIs and their tests
+	$(BIN)/python -m forebay_spark.runtime.s3_libraries
 
-.PHONY: test-unit
-test-unit: venv ## Run only the quick unit tests
-	$(QUICK_TESTS) tests/unit
+##@ Test cluster
 
-CHANGES = PYTHONPATH="$(CURDIR)/tests" $(BIN)/python -m support.changes
+.PHONY: cluster
+cluster: ## Start a single-node Kubernetes on this machine (root; see docs/contributing/testing.md)
+	@tests/cluster/up.sh
 
-.PHONY: test-changed
-test-changed: venv ## Run the quick and then the slow tests that the changes since their last pass can affect; TIER=quick stops after the first
-	$(if $(filter-out quick slow,$(TIER)),$(error TIER is '$(TIER)': use quick or slow))
-	@$(if $(filter slow,$(TIER)),,FEW_EXAMPLES=1 $(CHANGES).run_changed quick --workers $(QUICK_WORKERS))
-	@$(if $(filter quick,$(TIER)),,$(CHANGES).run_changed slow --workers $(ALL_WORKERS))
+.PHONY: test-images
+test-images: venv
+	@UV=$(BIN)/uv tests/cluster/images.sh $(IMAGE) $(SPARK_IMAGE)
 
-.PHONY: mutate
-mutate: venv ## Try COUNT (40) wrong changes of the lines in PATHS that differ from BASE (the last release) against the quick tests
-	@FEW_EXAMPLES=1 $(CHANGES).mutate --base '$(or $(BASE),$(LAST_RELEASE))' --count '$(or $(COUNT),40)' \
-		--seed "$(or $(SAMPLE),$$(git rev-parse HEAD))" --workers $(QUICK_WORKERS) $(PATHS)
+.PHONY: cluster-images
+cluster-images: test-images ## Build IMAGE and SPARK_IMAGE without a registry, and load them into that cluster
+	@for image in $(IMAGE) $(SPARK_IMAGE); do \
+		tests/cluster/load-image.sh $$image && tests/cluster/released-images.sh $$image $(LAST_RELEASE) || exit; done
 
-.PHONY: test-all
-test-all: venv ## Run the slow tests and those against external programs too (SCALE=10 for the full sizes)
-	$(ALL_TESTS)
+.PHONY: e2e
+e2e: venv ## Run the end-to-end tests on the cluster of KUBECONFIG, which has IMAGE and SPARK_IMAGE
+	$(E2E_TESTS)
 
-.PHONY: test-slow
-test-slow: venv ## Run only the tests that `make test` leaves out
-	$(ALL_TESTS) -m 'slow or external'
+.PHONY: cluster-down
+cluster-down: ## Stop that cluster and delete its data
+	@tests/cluster/down.sh
 
-.PHONY: test-long
-test-long: venv ## Run only the tests of `make test-all` that are marked `long`; AREA selects one area
-	$(ALL_TESTS) -m long $(if $(AREA),|| { [[ $$? == 5 ]] && echo "This area has no such long tests"; })
+##@ Extended tests, which a release requires
 
-EXTENDED := test-explore test-threads test-schedules test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades test-lockdown
+EXTENDED := test-explore test-threads test-schedules test-deliveries test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades test-lockdown
 
 .PHONY: test-extended
 test-extended: ## Run everything that a release requires besides .ci/run and its part long; takes hours (root)
@@ -166,6 +274,10 @@ test-lockdown: ## Run the tour with enforced NetworkPolicies, and lose a node, o
 test-schedules: venv ## Simulate COUNT fault schedules of a mirrored Store (default 10,000), from the seed FIRST
 	cd tests && "$(abspath $(BIN))/python" -m support.store.simulation.schedule $(or $(FIRST),0) $(or $(COUNT),10000)
 
+.PHONY: test-deliveries
+test-deliveries: venv ## Simulate conduit's `deliver` under faults with COUNT seeds (default 10,000), from the seed FIRST
+	cd tests && "$(abspath $(BIN))/python" -m support.conduit.simulation $(or $(FIRST),0) $(or $(COUNT),10000)
+
 WORKLOAD_AREAS = $(or $(AREA),store outfeed announcer router conduit redis system)
 
 .PHONY: test-workloads
@@ -195,15 +307,6 @@ test-explore: venv ## Run the property tests with new random examples, ten times
 test-threads: venv ## Run the quick tests with a delay before each call in a thread, which reveals a test that does not wait for one
 	$(QUICK_TESTS) --delay-threads=0.02
 
-.PHONY: test-package
-test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
-	$(BIN)/pytest tests/package $(SELECTION)
-
-.PHONY: test-newest-tables
-test-newest-tables: venv ## Run the quick tests of the tables with the newest libraries that forebay-spark allows
-	$(BIN)/uv pip install --quiet --python $(BIN)/python --upgrade --target $(VENV)/newest --requirements spark/pyproject.toml
-	PYTHONPATH="$(abspath $(VENV))/newest" $(QUICK_TESTS) tests/unit/spark
-
 .PHONY: test-delta-spark
 test-delta-spark: venv ## Read and change an archive's table with delta-spark; needs Java 17 or 21, and Maven Central
 	$(BIN)/uv pip install --quiet --python $(BIN)/python --no-deps --target build/pyspark pyspark==4.0.1
@@ -218,41 +321,7 @@ fuzz: venv ## Fuzz each parser with INPUTS inputs (default a million); TARGETS s
 	@$(SYNC) --quiet --extra dev --group fuzz
 	cd tests && ../$(BIN)/python -m fuzz $(or $(INPUTS),1000000) $(TARGETS)
 
-.PHONY: format
-format: venv ## Format the code
-	$(BIN)/ruff format .
-	$(BIN)/ruff check --fix-only --quiet .
-
-.PHONY: protos
-protos: venv ## Generate services/forebay/pb from protos/
-	$(BIN)/python protos/generate.py
-
-.PHONY: crds
-crds: venv ## Generate the custom resource definitions of the chart
-	$(BIN)/python charts/forebay/generate_crds.py
-
-.PHONY: docs
-docs: venv ## Generate the reference pages and the performance chart of docs/, and copy the version
-	$(BIN)/python docs/_generate/generate_version.py
-	$(BIN)/python docs/_generate/generate_resources.py
-	$(BIN)/python docs/_generate/generate_cli.py
-	$(BIN)/python docs/_generate/generate_grpc.py
-	$(BIN)/python docs/_generate/generate_python_api.py
-	$(BIN)/python docs/_generate/generate_chart.py
-	$(BIN)/python docs/_generate/generate_from_innfeed.py
-	$(BIN)/python docs/_generate/generate_queue_settings.py
-	$(BIN)/python docs/_generate/generate_memory.py
-	$(BIN)/python docs/_generate/generate_performance_chart.py
-
-.PHONY: manual
-manual: venv ## Build the manual into build/manual; a broken link is an error
-	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
-
-include tests/bench/targets.mk
-
-.PHONY: s3-libraries
-s3-libraries: venv ## Download hadoop-aws and the AWS SDK (690 MB) into ~/.cache/forebay, for s3a:// URIs and their tests
-	$(BIN)/python -m forebay_spark.runtime.s3_libraries
+##@ Images and releases
 
 .PHONY: image
 image: ## Build the container image IMAGE, from the base image BASE and for IMAGE_PLATFORM if given
@@ -300,48 +369,4 @@ release-arguments:
 	@[[ $$TAG == v$(VERSION) ]] || { echo "TAG is '$$TAG': use v$(VERSION), or change the version in pyproject.toml" >&2; exit 1; }
 	@[[ '$(IMAGE_PREFIX)' != localhost && -n '$(IMAGE_PREFIX)' ]] || { echo "REGISTRY is not set: use e.g. registry.example.com/team" >&2; exit 1; }
 
-.PHONY: cluster
-cluster: ## Start a single-node Kubernetes on this machine (root; see docs/contributing/testing.md)
-	@tests/cluster/up.sh
-
-.PHONY: test-images
-test-images: venv
-	@UV=$(BIN)/uv tests/cluster/images.sh $(IMAGE) $(SPARK_IMAGE)
-
-.PHONY: cluster-images
-cluster-images: test-images ## Build IMAGE and SPARK_IMAGE without a registry, and load them into that cluster
-	@for image in $(IMAGE) $(SPARK_IMAGE); do \
-		tests/cluster/load-image.sh $$image && tests/cluster/released-images.sh $$image $(LAST_RELEASE) || exit; done
-
-.PHONY: cluster-down
-cluster-down: ## Stop that cluster and delete its data
-	@tests/cluster/down.sh
-
-.PHONY: e2e
-e2e: venv ## Run the end-to-end tests on the cluster of KUBECONFIG, which has IMAGE and SPARK_IMAGE
-	$(E2E_TESTS)
-
-.PHONY: check
-check: venv manual ## Check format, lint, types, layers, protos, generated files and the manual
-	$(BIN)/ruff format --check .
-	$(BIN)/ruff check .
-	$(BIN)/codespell
-	$(BIN)/mypy
-	$(BIN)/lint-imports --no-cache
-	$(BIN)/buf lint protos
-	$(BIN)/python protos/generate.py --check
-	$(BIN)/python charts/forebay/generate_crds.py --check
-	$(BIN)/python docs/_generate/generate_version.py --check
-	$(BIN)/python docs/_generate/generate_resources.py --check
-	$(BIN)/python docs/_generate/generate_cli.py --check
-	$(BIN)/python docs/_generate/generate_grpc.py --check
-	$(BIN)/python docs/_generate/generate_python_api.py --check
-	$(BIN)/python docs/_generate/generate_chart.py --check
-	$(BIN)/python docs/_generate/generate_from_innfeed.py --check
-	$(BIN)/python docs/_generate/generate_queue_settings.py --check
-	$(BIN)/python docs/_generate/generate_memory.py --check
-	$(BIN)/python docs/_generate/generate_performance_chart.py --check
-
-.PHONY: clean
-clean: ## Remove caches and the virtual environment
-	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .forebay build
+include tests/bench/targets.mk
