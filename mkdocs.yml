@@ -37,6 +37,7 @@ plugins:
             merge_init_into_class: true
             filters: ["!^_"]
             extensions:
+              - docs/_generate/blocking_methods.py
               - docs/_generate/error_members.py
               - docs/_generate/former_names.py
               - docs/_generate/internal_members.py
