@@ -52,6 +52,14 @@ def id_marks(store):
     return [name for name in store.hub.queue("orders").backing.marks() if name.startswith(BLOCK_MARK)]
 
 
+async def test_repeated_id_is_not_reported_as_transient_because_of_another_message_in_its_batch(store):
+    await send(store, with_ids("a"))
+    publisher = RecordingPublisher(store.hub)
+    publisher.send([*with_ids("a"), *with_ids("b", transient=True)])
+    await publisher.outcomes(2)
+    assert [confirm.transient for confirm in publisher.confirms for _ in range(confirm.count)] == [False, True]
+
+
 async def test_repeated_id_is_confirmed_counted_and_not_stored_even_after_the_first_was_consumed(store):
     assert await send(store, with_ids("abab")) == [CONFIRMED] * 4
     assert len((await store.hub.queue("orders").get(10)).deliveries) == 2

@@ -24,7 +24,8 @@ def note_transient(
     for queue, admission in admitted:
         stores_all = queue.spec.always_persistent or bool(queue.live and queue.live.claim.owner)
         if queue.spec.durable and (stores_all or 0 in transients):
-            taken = {*admission.kept, *admission.duplicates, *admission.expired}.difference(admission.passing)
+            taken = {*admission.kept, *admission.duplicates, *admission.expired, *(admission.repeated or ())}
+            taken -= admission.passing
             durable.update(taken if stores_all else (at for at in taken if not transients[at]))
     if len(durable) < len(incoming):
         confirm.note_transient(durable)
