@@ -736,6 +736,8 @@ class NeighborTable:
         self._alarm_source = neighbor
         try:
             for alarm in alarms:
+                if self._is_forgotten_in_error(alarm, neighbor):
+                    continue
                 if alarm.on and board.is_news(alarm) and self._is_over(alarm):
                     # End only this revision of the alarm, so that a later one from a disconnected router still applies.
                     end = pb.Alarm(name=alarm.name, origin=alarm.origin, revision=alarm.revision + 1)
@@ -744,6 +746,16 @@ class NeighborTable:
                     neighbor.send_alarm(later)
         finally:
             self._alarm_source = None
+
+    def _is_forgotten_in_error(self, alarm: pb.Alarm, neighbor: Neighbor) -> bool:
+        """Return whether a peer router clears a stall only because it has lost a thread that this router still reaches.
+
+        Such an update has no revision; see `AlarmBoard.forget`.
+        """
+        if alarm.name != ALARM_RECIPIENT_STALLED or alarm.on or alarm.revision:
+            return False
+        thread = self._switch.registry.entries.get(split(alarm.origin)[0])
+        return thread is not None and thread.outlet is not neighbor.outlet
 
     def _clock_lead_ms(self) -> int:
         """Return how far the domain's most advanced clock is ahead of this router's."""

@@ -57,6 +57,11 @@ class Domain:
     def comments(self):
         return [[alarm.comment for alarm in board.raised()] for board in self.boards]
 
+    @property
+    def stalled(self):
+        """The routers that report a stalled recipient."""
+        return {index for index, comments in enumerate(self.comments) if "stalled" in comments}
+
 
 @cuts
 @pytest.mark.parametrize("clearing", [0, 1])
@@ -114,6 +119,28 @@ def test_alarm_of_a_thread_that_is_still_stalled_outlasts_a_cut(seconds):
     domain.cut(seconds, (0, 1))
     domain.connect((0, 1))
     assert domain.comments == [["stalled"]] * 3
+
+
+@cuts
+def test_cut_does_not_clear_a_stall_at_a_router_that_still_reaches_the_thread(seconds):
+    domain = Domain(3)
+    attach(domain.switches[0], "b")
+    domain.raise_alarm(0, "stalled", ALARM_RECIPIENT_STALLED)
+    domain.cut(seconds, (0, 1))
+    assert domain.stalled >= {0, 2}
+    domain.cut(FORGOTTEN, (0, 2))
+    assert domain.stalled == {0}
+
+
+def test_stall_of_an_unreachable_thread_is_also_cleared_at_a_router_without_a_link_to_it():
+    domain = Domain(3)
+    domain.cut(FORGOTTEN, (0, 2))
+    attach(domain.switches[0], "b")
+    domain.raise_alarm(0, "stalled", ALARM_RECIPIENT_STALLED)
+    domain.settle()
+    assert domain.stalled == {0, 1, 2}
+    domain.cut(FORGOTTEN, (0, 1))
+    assert domain.stalled == {0}
 
 
 @cuts
