@@ -36,11 +36,12 @@ class Signer(NamedTuple):
 def new_signer(namespace: str, now: datetime) -> Signer:
     """Create a self-signed CA.
 
-    Its subject has the namespace and the creation time, cut to 64 characters. The time is there so that a chain
-    resolves to exactly one CA.
+    Its subject has the namespace and the creation time, so that a chain resolves to exactly one CA. A long namespace is
+    shortened, because the name can have only 64 characters.
     """
     key = generate_private_key(SECP256R1())
-    name = _subject(f"Forebay {namespace} {now:%Y-%m-%d %H:%M}"[:64])
+    created = f" {now:%Y-%m-%d %H:%M}"
+    name = _subject(f"Forebay {namespace}"[: 64 - len(created)] + created)
     certificate = (
         _builder(name, name, key, now, now + AUTHORITY_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)

@@ -8,7 +8,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 from cryptography.x509.verification import PolicyBuilder, Store, VerificationError
 
 from forebay_operator.certificates import Authority
-from forebay_operator.certificates.issuing import AUTHORITY_LIFETIME, LEAF_LIFETIME
+from forebay_operator.certificates.issuing import AUTHORITY_LIFETIME, LEAF_LIFETIME, new_signer
 from forebay_operator.certificates.renewal import needs_renewal
 from forebay_operator.errors import AuthorityError
 
@@ -43,6 +43,11 @@ def test_issued_certificate_verifies_against_the_ca_bundle(authority):
     verify(issued.chain, issued.authorities, START, "localhost")
     assert issued.authorities == authority.bundle
     assert issued.expires == START + LEAF_LIFETIME
+
+
+def test_successive_cas_of_the_longest_namespace_have_different_subjects():
+    first, second = (new_signer("n" * 63, now).certificate for now in (START, START + DAY))
+    assert first.subject != second.subject
 
 
 def test_certificate_fails_verification_against_another_ca(authority):
