@@ -212,15 +212,14 @@ def _parse_command(words: Sequence[str]) -> Funnel | None:
     return Funnel(any(re.fullmatch(r"-[a-xzA-Z]*y[a-zA-Z]*", argument) for argument in arguments))
 
 
-def resolve_funnel(entry: Entry, entries: Mapping[str, Entry]) -> Entry | None:
+def resolve_funnel(entry: Entry, entries: Mapping[str, Entry]) -> Entry:
     """Return the newsfeeds entry that finally receives the articles of `entry`.
 
-    A funnel entry (flag `Tm`) passes its articles to another entry, which may be a funnel too. Returns None if an entry
-    in this chain is missing, or if the chain is too long. `entries` is keyed by lower-case name.
+    A funnel entry (flag `Tm`) passes its articles to another entry, which may be a funnel too. The result is still a
+    funnel if its target is missing, or if the chain is too long. `entries` is keyed by lower-case name.
     """
-    found: Entry | None = entry
     for _ in range(MAX_FUNNEL_DEPTH):
-        if found is None or found.kind != "m":
-            return found
-        found = entries.get(found.parameter.lower())
-    return None
+        if entry.kind != "m" or entry.parameter.lower() not in entries:
+            break
+        entry = entries[entry.parameter.lower()]
+    return entry

@@ -10,7 +10,15 @@ from dataclasses import dataclass, field
 from forebay.migration.inn.draft import Note, PeerDraft, SourceLocation
 from forebay.migration.inn.innfeed_conf import InnfeedConf, Scope
 from forebay.migration.inn.innfeed_keys import KEYS
-from forebay.migration.inn.newsfeeds import ME, Entry, Funnel, Newsfeeds, innfeed_funnel, resolve_funnel
+from forebay.migration.inn.newsfeeds import (
+    MAX_FUNNEL_DEPTH,
+    ME,
+    Entry,
+    Funnel,
+    Newsfeeds,
+    innfeed_funnel,
+    resolve_funnel,
+)
 from forebay.migration.inn.site_flags import convert_flags
 from forebay.outfeed.errors import MigrationError, PatternError
 from forebay.outfeed.incoming.article import CONTROL_GROUPS
@@ -75,9 +83,12 @@ class Translator:
         if self._funnels[entry.location]:
             return
         end = resolve_funnel(entry, self._entries)
-        funnel = self._funnels[end.location] if end else None
-        if end is None:
-            self._note(entry.location, entry.name, f"there is no entry {entry.parameter}, so it is skipped")
+        funnel = self._funnels[end.location]
+        if end.kind == "m" and end.parameter.lower() in self._entries:
+            reason = f"its funnels form a loop or a chain of more than {MAX_FUNNEL_DEPTH}, so it is skipped"
+            self._note(entry.location, entry.name, reason)
+        elif end.kind == "m":
+            self._note(entry.location, entry.name, f"there is no entry {end.parameter}, so it is skipped")
         elif funnel is None:
             self._note(entry.location, entry.name, f"{_kind(end)}: {NOT_FED}")
         else:

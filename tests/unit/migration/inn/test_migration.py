@@ -407,7 +407,7 @@ def test_chained_funnels_are_followed_to_innfeed():
     ("entry", "note"),
     [
         ("p:*:Tm:gone!", "newsfeeds:3: p: there is no entry gone!, so it is skipped"),
-        ("p:*:Tm:p", "newsfeeds:3: p: there is no entry p, so it is skipped"),
+        ("p:*:Tm:p", "newsfeeds:3: p: its funnels form a loop or a chain of more than 10, so it is skipped"),
         ("p:*:Tf,Wnm:", "newsfeeds:3: p: it is a file: is not fed by innfeed, so it is skipped"),
         ("p:*:Tc,Wn:nntplink x", "newsfeeds:3: p: it is a channel to nntplink x: is not fed by innfeed"),
         ("p:*:Tl:", "newsfeeds:3: p: it is a log entry: is not fed by innfeed, so it is skipped"),
@@ -419,6 +419,16 @@ def test_entry_not_fed_by_innfeed_is_skipped_with_a_note(entry, note):
     assert found.peers == []
     [reported] = notes(found)
     assert reported.startswith(note)
+
+
+def test_chain_of_ten_funnels_is_followed_to_innfeed():
+    chain = "".join(f"f{index}:!*:Tm:f{index + 1}\n" for index in range(8))
+    assert spec_of_entry("p:*:Tm:f0", funnel=f"{FUNNEL}{chain}f8:!*:Tm:innfeed!\n")["hosts"] == ["p"]
+
+
+def test_note_names_the_missing_entry_at_the_end_of_a_chain():
+    found = migrated(None, f"ME:::\n{FUNNEL}p:*:Tm:one\none:!*:Tm:gone!")
+    assert "newsfeeds:3: p: there is no entry gone!, so it is skipped" in notes(found)
 
 
 def test_site_missing_from_innfeed_conf_is_skipped_with_a_note():
