@@ -357,5 +357,6 @@ class UnaryDeclaration(Generic[A]):
         """
 
     def fail(self, error: Exception) -> None:
-        """Log a warning that this declaration has failed permanently."""
-        log.warning("declaration lost", what=self._label, problem=str(error))
+        """Log a warning that this declaration has failed permanently, unless the program has closed the attachment."""
+        if not isinstance(error, ClosedError):
+            log.warning("declaration lost", what=self._label, problem=str(error))

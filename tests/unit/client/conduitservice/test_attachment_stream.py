@@ -105,6 +105,19 @@ async def test_reconnect_is_counted_by_each_subscription_and_logged_once(service
     assert caplog.text.count("samples may have been missed") == bool(count)
 
 
+async def test_closing_an_attachment_does_not_report_its_declarations_as_lost(service, caplog):
+    async with Attachment(service, "test") as attached:
+        await attached.token("/a")
+    assert "declaration lost" not in caplog.text
+
+
+async def test_declaration_is_reported_as_lost_when_the_attachment_gives_up(service, caplog):
+    async with Attachment(service, "test") as attached:
+        await attached.token("/a")
+        service.attaches[0].responses.put_nowait(failed("refused", grpc.StatusCode.PERMISSION_DENIED))
+        await eventually(lambda: "declaration lost" in caplog.text)
+
+
 async def test_a_responder_closed_while_it_is_redeclared_ends_its_stream(service):
     async with Attachment(service, "test") as attached:
         answering = asyncio.ensure_future(attached.answer("/a", None))
