@@ -102,7 +102,9 @@ def test_only_the_tests_that_ran_a_changed_file_run_again_until_they_pass(projec
 
 
 def test_subprocess_without_probes_runs_after_any_change_of_code(project):
-    project.write("tests/unit/test_server.py", SERVER_TEST.replace("check=", "env={'PYTHONPATH': 'services'}, check="))
+    # Python would reuse its byte code after an edit that keeps the file's size and falls in the same second.
+    environment = {"PYTHONPATH": "services", "PYTHONDONTWRITEBYTECODE": "1"}
+    project.write("tests/unit/test_server.py", SERVER_TEST.replace("check=", f"env={environment}, check="))
     project.tests_run("quick")
     project.write("services/server.py", SERVER.replace("< 10", "< 11"))
     assert project.tests_run("quick", status=1) == ["test_limit"]
