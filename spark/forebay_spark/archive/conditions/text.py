@@ -105,8 +105,8 @@ def sought_values(condition: str) -> set[str]:
 
 def reads_body_as_text(condition: str) -> bool:
     """Return whether a SQL condition casts the `body` column, or matches it with LIKE or ILIKE."""
-    pairs = pairwise(map(word, tokenize(condition)))
-    return any(name == "BODY" and after in ("AS", ":", "LIKE", "ILIKE") for name, after in pairs)
+    words = [name for name in map(word, tokenize(condition)) if name != "NOT"]
+    return any(name == "BODY" and after in ("AS", ":", "LIKE", "ILIKE") for name, after in pairwise(words))
 
 
 def skipping_predicate(condition: str, columns: Iterable[str]) -> str:
