@@ -52,12 +52,30 @@ def id_marks(store):
     return [name for name in store.hub.queue("orders").backing.marks() if name.startswith(BLOCK_MARK)]
 
 
+async def transient_flags(store, messages):
+    publisher = RecordingPublisher(store.hub)
+    publisher.send(messages)
+    await publisher.outcomes(len(messages))
+    return [confirm.transient for confirm in publisher.confirms for _ in range(confirm.count)]
+
+
 async def test_repeated_id_is_not_reported_as_transient_because_of_another_message_in_its_batch(store):
     await send(store, with_ids("a"))
-    publisher = RecordingPublisher(store.hub)
-    publisher.send([*with_ids("a"), *with_ids("b", transient=True)])
-    await publisher.outcomes(2)
-    assert [confirm.transient for confirm in publisher.confirms for _ in range(confirm.count)] == [False, True]
+    assert await transient_flags(store, [*with_ids("a"), *with_ids("b", transient=True)]) == [False, True]
+
+
+@pytest.mark.parametrize("transient", [False, True])
+async def test_repeated_id_is_reported_as_transient_if_its_original_is(store, transient):
+    original, repetition = with_ids("a", transient=transient), with_ids("a", transient=not transient)
+    assert await transient_flags(store, [*original, *repetition]) == [transient, transient]
+    assert await transient_flags(store, repetition) == [transient]
+
+
+async def test_id_of_a_transient_message_can_be_reused_for_a_durable_one_after_the_window(store):
+    await send(store, with_ids("a", transient=True))
+    store.clock.advance(WINDOW_MS / 1000 + 1)
+    assert await transient_flags(store, with_ids("a")) == [False]
+    assert await transient_flags(store, with_ids("a")) == [False]
 
 
 async def test_repeated_id_is_confirmed_counted_and_not_stored_even_after_the_first_was_consumed(store):

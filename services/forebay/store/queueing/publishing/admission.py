@@ -72,6 +72,8 @@ class Admission:
 
     `MessageIds.repetitions` describes the values.
     """
+    repeats_transient: Set[int] = frozenset()
+    """Positions of the duplicates by message ID whose original came in an earlier batch, and is not stored durably."""
 
     def refuse(self, reasons: Mapping[int, str]) -> None:
         """Refuse some messages of a published batch that the queue had decided to accept.

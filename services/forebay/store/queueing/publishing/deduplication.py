@@ -76,6 +76,8 @@ class Deduplication:
         if self._ids.window_ms and incoming.has_ids and (repeated := self._ids.repetitions(incoming, admitted.kept)):
             admitted.kept = [at for at in admitted.kept if at not in repeated]
             admitted.repeated = repeated
+            earlier = [at for at, first in repeated.items() if first is None]
+            admitted.repeats_transient = self._ids.transient_among(incoming, earlier)
         return admitted
 
     def record_numbers(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> int:

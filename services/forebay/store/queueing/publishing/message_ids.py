@@ -89,6 +89,8 @@ class MessageIds:
         """
         self._times: dict[bytes, int] = {}
         """The latest arrival of each ID, by its digest."""
+        self._transient: set[bytes] = set()
+        """The digests of the remembered IDs whose messages are not stored durably."""
         self._blocks: deque[_Block] = deque()
         """The blocks of remembered IDs, oldest first."""
         self._entries = 0
@@ -138,6 +140,11 @@ class MessageIds:
                 found[at] = first
         return found
 
+    def transient_among(self, incoming: IncomingBatch, positions: Sequence[int]) -> set[int]:
+        """Return those positions of a batch whose ID is remembered for a message that is not stored durably."""
+        digests = incoming.id_digests(positions)
+        return {at for at, digest in zip(positions, digests, strict=True) if digest in self._transient}
+
     def add(self, incoming: IncomingBatch, positions: Sequence[int], persistent: bool | bytes) -> None:
         """Remember the IDs of messages that the queue has just stored, to detect later duplicates.
 
@@ -158,6 +165,10 @@ class MessageIds:
         if not times:
             return
         self._times.update(times)
+        if not is_stored:
+            self._transient.update(times)
+        elif self._transient:
+            self._transient.difference_update(times)
         self._entries += len(times)
         stamp = time_ms.to_bytes(_ENTRY.size - ID_DIGEST_BYTES)
         entries = stamp.join(times) + stamp
@@ -229,8 +240,10 @@ class MessageIds:
         for digest, time_ms in block.entries():
             if times.get(digest) == time_ms:
                 del times[digest]
+                self._transient.discard(digest)
         if len(times) < self._most_ids // 2:  # Deleting from a dictionary frees none of its table.
             self._times, self._most_ids = dict(times), len(times)
+            self._transient = set(self._transient)
         return block
 
     def problem(self, now_ms: int) -> str:

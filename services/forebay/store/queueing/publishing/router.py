@@ -99,7 +99,7 @@ class MessageRouter:
         for queue, admission in admitted:
             passing += admission.passing
             has_refusals |= bool(admission.refused)
-            are_all_durable &= queue.spec.durable
+            are_all_durable &= queue.spec.durable and not admission.repeats_transient
         if has_refusals:
             _extend_refusals(incoming, admitted, confirm)
         targets = fanouts(shares, len(incoming.contents))

@@ -4,7 +4,7 @@ Such a message is transient or unrouted. No I/O.
 """
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence, Set
 
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -23,12 +23,22 @@ def note_transient(
     durable: set[int] = set()
     for queue, admission in admitted:
         stores_all = queue.spec.always_persistent or bool(queue.live and queue.live.claim.owner)
-        if queue.spec.durable and (stores_all or 0 in transients):
-            taken = {*admission.kept, *admission.duplicates, *admission.expired, *(admission.repeated or ())}
-            taken -= admission.passing
-            durable.update(taken if stores_all else (at for at in taken if not transients[at]))
+        if queue.spec.durable and (stores_all or 0 in transients or admission.repeated):
+            taken = {*admission.kept, *admission.duplicates, *admission.expired}.difference(admission.passing)
+            stored = taken if stores_all else {at for at in taken if not transients[at]}
+            durable.update(stored, _durable_repetitions(admission, stored))
     if len(durable) < len(incoming):
         confirm.note_transient(durable)
+
+
+def _durable_repetitions(admission: Admission, stored: Set[int]) -> Iterator[int]:
+    """Yield the positions of the duplicates by message ID whose original the queue stores durably.
+
+    `stored` has the positions of the messages of this batch that the queue stores durably.
+    """
+    for at, first in (admission.repeated or {}).items():
+        if first in stored or (first is None and at not in admission.repeats_transient):
+            yield at
 
 
 def explain_unrouted(messages: Messages, confirm: PendingConfirm) -> None:
