@@ -156,6 +156,14 @@ class AlarmBoard:
         """
         self._clear((name, origin), 0)
 
+    def is_forgetting(self, alarm: pb.Alarm) -> bool:
+        """Return whether an update from another router results from its `forget` of an alarm that is active here.
+
+        It is False for an alarm without a revision, because release 0.7.0 sends the same update to clear one for good.
+        """
+        active = self._on.get((alarm.name, alarm.origin))
+        return bool(active and active.revision and not alarm.on and not alarm.revision)
+
     def _clear(self, key: Key, revision: int) -> None:
         if revision:
             _put(self._off, key, pb.Alarm(name=key[0], origin=key[1], revision=revision))

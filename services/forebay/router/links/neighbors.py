@@ -748,11 +748,8 @@ class NeighborTable:
             self._alarm_source = None
 
     def _is_forgotten_in_error(self, alarm: pb.Alarm, neighbor: Neighbor) -> bool:
-        """Return whether a peer router clears a stall only because it has lost a thread that this router still reaches.
-
-        Such an update has no revision; see `AlarmBoard.forget`.
-        """
-        if alarm.name != ALARM_RECIPIENT_STALLED or alarm.on or alarm.revision:
+        """Return whether a peer router clears a stall because it has lost a thread that this router still reaches."""
+        if alarm.name != ALARM_RECIPIENT_STALLED or not self._switch.alarms.is_forgetting(alarm):
             return False
         thread = self._switch.registry.entries.get(split(alarm.origin)[0])
         return thread is not None and thread.outlet is not neighbor.outlet
