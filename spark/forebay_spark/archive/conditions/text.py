@@ -105,7 +105,7 @@ def sought_values(condition: str) -> set[str]:
 
 def reads_body_as_text(condition: str) -> bool:
     """Return whether a SQL condition casts the `body` column, or matches it with LIKE or ILIKE."""
-    words = [name for name in map(word, tokenize(condition)) if name != "NOT"]
+    words = [name.strip('`"') for name in map(word, tokenize(condition)) if name not in ("NOT", ")")]
     return any(name == "BODY" and after in ("AS", ":", "LIKE", "ILIKE") for name, after in pairwise(words))
 
 

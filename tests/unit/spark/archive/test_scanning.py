@@ -94,11 +94,11 @@ def test_warnings_and_refusals_are_the_same_in_tasks(tmp_path, caplog, monkeypat
     assert executors.jobs
 
 
-@pytest.mark.parametrize("operator", ["LIKE", "NOT LIKE", "not ilike"])
-def test_pattern_on_the_body_warns_of_a_row_that_has_none(tmp_path, caplog, operator):
+@pytest.mark.parametrize("start", ["body LIKE", "body not ilike", "(body) LIKE", "CAST(`body` AS STRING) LIKE"])
+def test_pattern_on_the_body_warns_of_a_row_that_has_none(tmp_path, caplog, start):
     (table := tmp_path / "table").mkdir()
     create(table, [order(0, 42), row(1, body=None)], FIRST, SECOND)
-    assert "cannot search 1 row" in str(erase(table, f"body {operator} '%42%'", caplog))
+    assert "cannot search 1 row" in str(erase(table, f"{start} '%42%'", caplog))
 
 
 class CancellingExecutors(FakeExecutors):
