@@ -114,8 +114,8 @@ def run_changes(old: Body, new: Body) -> list[tuple[str, str]]:
         return []
     changes = []
     if after["name"] != before.get("name"):
-        cause = ", because the Spill is filling" if after.get("packOnly") else ""
-        changes.append(("RunStarted", f"{after['name']} was started by {after['trigger']}{cause}"))
+        purpose = ", only to pack backlogs" if after.get("packOnly") else ""
+        changes.append(("RunStarted", f"{after['name']} was started by {after['trigger']}{purpose}"))
     if after["state"] == "Succeeded" and (before.get("name"), before.get("state")) != (after["name"], "Succeeded"):
         changes.append(("RunSucceeded", f"{after['name']} succeeded: {_run_summary(after)}"))
     return changes

@@ -107,3 +107,10 @@ def test_progressing_condition_change_emits_no_event():
 def test_pausing_and_resuming_each_emit_an_event():
     assert events([READY], [READY, ("Paused", "True", "ByAnnotation")]) == [("Normal", "Paused")]
     assert events([READY, ("Paused", "True", "ByAnnotation")], [READY]) == [("Normal", "Resumed")]
+
+
+def test_pack_only_run_does_not_blame_the_spill():
+    """A large durable subscription also starts such a run, while the Spill is nearly empty."""
+    run = {"name": "nightly-1", "trigger": "Threshold", "packOnly": True, "state": "Running"}
+    [event] = transition_events(status(), status() | {"lastRun": run})
+    assert event.message == "nightly-1 was started by Threshold, only to pack backlogs"
