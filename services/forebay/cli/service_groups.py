@@ -41,7 +41,7 @@ SERVICE_GROUPS = {
     "outfeed": ServiceGroup(outfeed.group, ("Outfeed",), "hub"),
     "announcer": ServiceGroup(announcer.group, ("Announcer",), "main"),
     "router": ServiceGroup(router.group, ("Router",), "chat"),
-    "conduit": ServiceGroup(conduit.group, ("ConduitNode",), "press", ("join", "listen", "key", "wait")),
+    "conduit": ServiceGroup(conduit.group, ("ConduitNode",), "press", ("join", "listen", "key")),
     "shovel": ServiceGroup(shovel.group, ("Shovel",), "uplink"),
     "detached": ServiceGroup(detached.group, ("Outfeed", "Store"), "store/main"),
     "losses": ServiceGroup(losses.group, ("Store", "Outfeed"), "main"),

@@ -41,7 +41,7 @@ def test_every_service_kind_has_a_group():
 
 
 def test_plugin_has_every_client_command_with_its_options():
-    local_options = {"--address", "--tls", "--join", "--udp", "--key", "--wait"}
+    local_options = {"--address", "--tls", "--join", "--udp", "--key"}
     for path, command in commands(app).items():
         if path[0] in SERVICE_GROUPS and "--address" in options(command):
             mounted = options(commands(plugin)[path])
