@@ -310,7 +310,9 @@ def explanation(
         return response
     numbered = {peer.number: peer for peer in peers}
     for number, refusal in masterfeed.routing.explain(article):
-        peer = numbered[number]
+        peer = numbered.get(number)
+        if peer is None:
+            raise UnavailableError("a Peerfeed is being renamed: try again shortly", retry_after=RETRY_SECONDS)
         rule, detail = refusal or peer.hold_reason
         response.peers.add(peer=peer.options.name, wanted=refusal is None, rule=rule, detail=detail)
     response.peers.sort(key=lambda peer: peer.peer)

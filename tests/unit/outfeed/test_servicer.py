@@ -1,6 +1,7 @@
 """OutfeedService: requests in, answers out, without a socket."""
 
 import asyncio
+from dataclasses import replace
 
 import pytest
 
@@ -239,6 +240,17 @@ async def test_explain_reports_the_delay_pause_or_hours_that_hold_an_article(har
         "stopped": "",
     }
     assert PAUSED_BY_CALL in explained.peers[-1].detail
+
+
+async def test_explain_can_be_retried_while_a_peer_is_being_renamed(harness):
+    await harness.add("a")
+    renaming = asyncio.create_task(harness.apply(replace(peer_options("b"), adopted_id=peer_options("a").uid)))
+    while list(harness.peers):
+        await asyncio.sleep(0)
+    with pytest.raises(UnavailableError, match="being renamed"):
+        explanation(harness.masterfeed, harness.peers, content("one"))
+    await renaming
+    assert [peer.peer for peer in explanation(harness.masterfeed, harness.peers, content("one")).peers] == ["b"]
 
 
 async def test_explain_looks_up_a_stored_article_by_message_id(configured, harness):
