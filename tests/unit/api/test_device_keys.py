@@ -140,6 +140,12 @@ def test_held_key_file_replaces_and_removes_keys_but_adds_no_device():
     assert common_keys(f"a:{FIRST}\nb:{SECOND}", f"a:{THIRD}\nc:{SECOND}") == f"a:{THIRD}\n"
 
 
+def test_held_key_file_that_adds_no_device_is_kept_as_it_is_and_one_with_only_new_devices_is_emptied():
+    stated = f"# ovens\na:{THIRD}"
+    assert common_keys(f"a:{FIRST}", stated) == stated
+    assert common_keys(f"b:{FIRST}", stated) == ""
+
+
 GUESTS = {"name": "guests", "networks": ["192.0.2.0/26"]}
 TRUSTED = {"name": "trusted", "networks": ["192.0.2.0/24", "2001:db8::/32"], "publish": ["/**"]}
 OTHERS = ("192.0.2.64/26", "192.0.2.128/25", "2001:db8::/32")

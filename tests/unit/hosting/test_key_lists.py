@@ -74,3 +74,15 @@ def test_merged_list_in_utf16_is_read_beside_its_node_as_the_warning_says(tmp_pa
     [warning] = read_files([tmp_path / "keys.json"], partial=True).warnings
     assert "also pass its ConduitNode" in warning
     assert read_files(paths, partial=True).secrets["default/keys"]["ovens"] == LIST
+
+
+def test_list_in_utf16_is_read_without_its_node_if_the_service_names_it(tmp_path):
+    write(tmp_path, LIST.encode("utf-16"))
+    manifests = read_files([tmp_path / "keys.json"], partial=True, lists=["default/keys/ovens"])
+    assert (manifests.secrets["default/keys"]["ovens"], manifests.warnings) == (LIST, ())
+
+
+def test_former_list_that_is_now_a_shared_key_must_be_utf8(tmp_path):
+    paths = write(tmp_path, LIST.encode(), ("s" * 16).encode("utf-16"))
+    with pytest.raises(ManifestError, match=r"data\.shared is not base64-encoded UTF-8"):
+        read_files(paths, partial=True, lists=["default/keys/shared"])

@@ -138,3 +138,14 @@ async def test_each_discarded_sample_counts_once_also_across_attachments(node, a
     await node.restart(attachment)
     await publisher.drained()
     assert publisher.unmatched == 3
+
+
+async def test_unanswered_opening_request_is_not_resent_on_the_next_stream(node, attachment, publisher, monkeypatch):
+    await publisher.deliver(SAMPLES)
+    with monkeypatch.context() as patch:
+        patch.setattr(node, "report", lambda **_: None)
+        await node.restart(attachment)
+        await eventually(lambda: len(node.streams) == 2 and node.streams[1].written, every=0)
+    await node.restart(attachment)
+    await publisher.deliver(SAMPLES)
+    assert [request.client for request in node.streams[2].written if request.client] == [b"2"]

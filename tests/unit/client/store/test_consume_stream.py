@@ -247,3 +247,16 @@ async def test_broken_stream_releases_a_reader_that_waits_for_its_acks_to_be_wri
         written.clear()
         await store.cut()
         assert written.is_set()
+
+
+async def test_flush_fails_in_the_task_whose_ack_was_lost_although_another_task_has_flushed_first(store):
+    async def flush():
+        return await consumer.flush()
+
+    async with store.consumer() as consumer:
+        await store.deliver(1)
+        [delivery] = await consumer.read()
+        delivery.ack()
+        await store.cut()
+        assert await asyncio.create_task(flush()) is False
+        assert [await consumer.flush(), await consumer.flush()] == [False, True]

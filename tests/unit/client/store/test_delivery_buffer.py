@@ -77,3 +77,13 @@ async def test_reading_pauses_at_the_byte_limit_until_the_deliveries_are_taken(s
     assert not waiting.done()
     buffer.restore_credit(settlements)
     await waiting
+
+
+@pytest.mark.parametrize("method", ["append", "put_back"])
+def test_delivery_that_is_added_later_wakes_the_application(method):
+    buffer = new_buffer()
+    receive(buffer, 1)
+    delivery = buffer.pop()
+    buffer.changed.clear()
+    getattr(buffer, method)(delivery)
+    assert (buffer.changed.is_set(), buffer.pop_all()) == (True, [delivery])

@@ -5,6 +5,7 @@ from forebay_operator.kube.kinds import SECRET
 from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secret_store import SecretStore
+from forebay_operator.reconcile.secrets.referenced_secrets import ReferencedSecrets
 from forebay_operator.reconcile.secrets.secret_cache import SecretCache
 from support.kube.fake_kube import FakeKube
 from support.kube.operator_harness import HUB
@@ -115,3 +116,21 @@ async def test_verification_leaves_polled_secrets_to_the_poll(kube, cache):
     kube.requests.clear()
     await cache.texts(HUB, ["news/login"], Depth.VERIFY)
     assert not kube.requests
+
+
+async def test_changed_spec_rereads_the_secrets_of_its_resource(kube, cache):
+    async def password(host):
+        auth = {"username": "hub", "passwordFrom": {"secretRef": {"name": "login", "key": "password"}}}
+        peer = {
+            "apiVersion": "forebay.dev/v1alpha1",
+            "kind": "Peerfeed",
+            "metadata": {"name": "east", "namespace": "news"},
+            "spec": {"outfeedRef": {"name": "hub"}, "hosts": [host], "auth": auth},
+        }
+        return (await referenced.texts(HUB, [peer], Depth.RECONCILE))["news/login"]["password"]
+
+    referenced = ReferencedSecrets(cache)
+    kube.put(user_secret("login", password="cGFzcw=="))
+    assert await password("old.example.org") == "pass"
+    kube.put(user_secret("login", password="bmV3"))
+    assert [await password("old.example.org"), await password("new.example.org")] == ["pass", "new"]
