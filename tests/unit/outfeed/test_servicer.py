@@ -245,8 +245,7 @@ async def test_explain_reports_the_delay_pause_or_hours_that_hold_an_article(har
 async def test_explain_can_be_retried_while_a_peer_is_being_renamed(harness):
     await harness.add("a")
     renaming = asyncio.create_task(harness.apply(replace(peer_options("b"), adopted_id=peer_options("a").uid)))
-    while list(harness.peers):
-        await asyncio.sleep(0)
+    await eventually(lambda: not list(harness.peers), every=0)
     with pytest.raises(UnavailableError, match="being renamed"):
         explanation(harness.masterfeed, harness.peers, content("one"))
     await renaming
