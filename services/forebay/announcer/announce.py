@@ -45,7 +45,10 @@ class Announce:
     numwant: int | None
     """Number of peers requested; None selects the tracker's default."""
     key: bytes
-    """Identifies the client across address changes. Decoded, at most 32 bytes, and empty if absent."""
+    """The announce's `key` parameter, which identifies the client even if its IP address changes.
+
+    It is stored in decoded form, has at most 32 bytes, and is empty if the client sent none.
+    """
     address: bytes
     """Source address, 4 or 16 bytes. An IPv4-mapped IPv6 address is stored as IPv4."""
     compact: bool = True

@@ -34,7 +34,10 @@ _CONDITIONS = {
 
 
 def read_announce(request: pb.ClientAnnounce, caller: bytes) -> Announce:
-    """Validate and convert an announce; `caller` is the default address. Raises `RequestError`."""
+    """Validate a gRPC announce request, and convert it to an `Announce`. Raises `RequestError`.
+
+    `caller` is the caller's packed IP address, which is used if the request has no `ip`.
+    """
     _check(request)
     try:
         address = packed(request.ip) if request.ip else caller

@@ -98,7 +98,10 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
         await super().drain()
 
     def memory_limit(self) -> int:
-        """Return the memory limit, near which new clients are refused."""
+        """Return the configured memory limit in bytes, or 0 before a configuration is applied.
+
+        The announcer refuses new clients when its memory use nears this limit.
+        """
         return self._applied.spec.memory if self._applied else 0
 
     def collect(self) -> Iterable[Metric]:

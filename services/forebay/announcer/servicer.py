@@ -36,7 +36,10 @@ MAX_BATCH_SIZE = 1000
 """Maximum number of announces or info hashes per request."""
 DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 100, 1000
 MAX_PEER_BYTES = 75
-"""Encoded size of one peer: an IPv6 address as text, a port and a peer id."""
+"""Upper estimate of the bytes that one peer takes in a gRPC response.
+
+It allows for an IPv6 address as text, a port and a peer ID.
+"""
 
 
 class AnnouncerServicer(AnnouncerServiceServicer):
@@ -131,7 +134,10 @@ def check_batch_size(field: str, number: int) -> None:
 
 
 def page_size(size: int) -> int:
-    """Return the page size, with 0 as the default. Raises `InvalidArgumentError`."""
+    """Validate a request's `page_size` and return it, or return `DEFAULT_PAGE_SIZE` if it is 0.
+
+    Raises `InvalidArgumentError` if it is out of range.
+    """
     if not 0 <= size <= MAX_PAGE_SIZE:
         raise invalid_field("page_size", f"must be 1 to {MAX_PAGE_SIZE}, or 0 for {DEFAULT_PAGE_SIZE}, not {size}")
     return size or DEFAULT_PAGE_SIZE

@@ -72,7 +72,10 @@ FORWARDER_LOG_INTERVAL = 1.0
 REPORT_INTERVAL = 10.0
 """Seconds between warnings about forwarding jobs that were dropped, discarded, or set aside for an absent tracker."""
 MIN_NUMWANT = 50
-"""Minimum `numwant` in a forwarded announce. A client's lower number of wanted peers is raised to this."""
+"""Minimum `numwant` in a forwarded announce. A client's lower number of wanted peers is raised to this.
+
+A `stopped` announce still asks for no peers.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -155,7 +158,10 @@ class Tracker:
             self.jobs.overflow = self._overflow_enabled
 
     async def listen(self, address: str) -> dict[str, str]:
-        """Bind the listeners, with `address` as the default, and return bind errors by protocol."""
+        """Bind the HTTP and UDP listeners, and return the bind errors by protocol.
+
+        `address` is the IP address for a listener whose spec sets none.
+        """
         listeners, clients = self.spec.listeners, self.spec.announces
         addresses = ListenAddresses(_listen_address(listeners.http, address), _listen_address(listeners.udp, address))
         return await self.listeners.listen(addresses, trusted_proxies(clients), http_limits(clients))
@@ -180,7 +186,7 @@ class Tracker:
 
     @property
     def spilled(self) -> int:
-        """Number of overflow jobs waiting in Redis."""
+        """Number of forwarding jobs that wait in Redis because they did not fit in the in-memory queue."""
         return self.jobs.spilled if self.jobs else 0
 
     @property

@@ -33,7 +33,7 @@ class Backpressure:
             self._timeout = loop.call_later(MAX_WAIT, self._resume)
 
     def release(self) -> None:
-        """End the pause, because the buffer of jobs to write to Redis has room again."""
+        """End the pause in announce handling, if there is one, and allow `apply` to start a new one."""
         if self._timeout:
             self._timeout.cancel()
             self._timeout = None

@@ -1,7 +1,7 @@
 """Decides when failed requests suspend an upstream tracker, and for how long.
 
 A tracker is suspended after `FAILURES_TO_OPEN` counted failures with no success in between. When the suspension ends,
-one request is sent as a probe. If the probe fails, the tracker is suspended for twice as long.
+one request is sent as a probe. If the probe fails, the tracker is suspended for twice as long, up to a limit.
 
 One bad torrent must not suspend a working tracker, so failures are treated by their cause:
 
@@ -21,9 +21,15 @@ FAILURES_TO_OPEN = 3
 An unreachable tracker is suspended after its first failure.
 """
 FIRST_SUSPENSION = 5.0
-"""Seconds before the first probe. The time doubles after each failed probe."""
+"""Seconds for which a failing upstream tracker is first suspended, before a trial request is sent to it.
+
+The time doubles after each failed trial request, up to a limit.
+"""
 RECENT_SUCCESS = 600.0
-"""For this many seconds after a success, HTTP 400, 403 and 404 are taken to concern only the torrent."""
+"""Seconds after a tracker's last success during which HTTP 400, 403 and 404 do not count toward suspending it.
+
+In that time, such a response is assumed to concern only the announced torrent.
+"""
 
 _UNREACHABLE = frozenset({FailureCause.NAME_UNKNOWN, FailureCause.CONNECTION_REFUSED, FailureCause.NO_ROUTE})
 _UNANSWERED = frozenset({FailureCause.TIMEOUT, FailureCause.CONNECTION_LOST})
@@ -53,11 +59,16 @@ class CircuitBreaker:
 
     @property
     def is_open(self) -> bool:
-        """Whether the upstream tracker was suspended and has not worked since."""
+        """Whether this breaker has suspended the upstream tracker, and the tracker has not worked or been enabled
+        since.
+        """
         return self._suspensions > 0
 
     def record_failure(self, cause: FailureCause, info_hash: bytes, max_suspension: float) -> float | None:
-        """Count a fault of the tracker. Returns the seconds to suspend it for, or None to keep using it."""
+        """Count a failed request to the upstream tracker.
+
+        Return the seconds to suspend it for, or None to keep using it.
+        """
         if not self.is_open and cause not in _UNREACHABLE:
             if cause in _UNANSWERED:
                 self._unanswered += 1

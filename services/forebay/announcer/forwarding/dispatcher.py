@@ -66,7 +66,10 @@ class Assignment(NamedTuple):
 
 
 class Dispatcher:
-    """Coordinates the job queue, the retry schedule, load limits and forwarder states."""
+    """Decides which announces are forwarded to which upstream trackers and when, and handles the results.
+
+    It coordinates the job queue, the retry schedule, the load limits and the state of each tracker.
+    """
 
     def __init__(self, settings: ForwardingSettings, random: Random, now: float) -> None:
         self.settings = settings
@@ -112,7 +115,7 @@ class Dispatcher:
             self._reassign(job.restarted() if self.forwarders.get(job.forwarder) else job, now)
 
     def _reassign(self, job: Job, now: float) -> None:
-        """Add a forwarding job that was taken out of its queue back to the pending jobs.
+        """Add a forwarding job that was taken out of its queue back to the pending jobs, unless it is obsolete.
 
         If its upstream tracker is paused or not configured, the job is kept separately until that tracker returns.
         """
@@ -210,12 +213,13 @@ class Dispatcher:
         return forwarder is not None and self._knows_client(forwarder, announce)
 
     def _eligible(self, announce: Announce, pending: AbstractSet[str], now: float) -> Sequence[ForwarderState]:
-        """Return the upstream trackers that should receive an announce.
+        """Return the upstream trackers that should receive an announce now.
 
         A regular announce goes to each tracker whose announce interval for the torrent has passed. A `stopped` event
         goes to each tracker that has seen the client. `completed` and `paused` events go to both groups.
 
-        Trackers named in `pending` are left out, because an announce of this client is already on its way to them.
+        Trackers that are disabled or are waiting for a suspension to end are left out. So are those named in `pending`,
+        because an announce of this client is already on its way to them.
         """
         forwarders = self.forwarders.all()
         if announce.event in _REGULAR:
@@ -341,7 +345,7 @@ class Dispatcher:
         return Assignment(job, forwarder.spec, self.forwarders.isolation.applies_to(forwarder.timer))
 
     def _take_queued(self, now: float) -> Job | None:
-        """Dequeue jobs until one can start, and return it.
+        """Dequeue jobs until one can start, and return it. Return None if no job can start now.
 
         A job whose tracker cannot take a request now is moved to that tracker's waiting list, if the list has room.
         """
@@ -374,10 +378,10 @@ class Dispatcher:
         return forwarder is None or forwarder.disabled
 
     def _may_run(self, job: Job, now: float) -> bool:
-        """Return whether a job may run now.
+        """Return whether a job may go on toward a worker. If not, discard or reschedule it.
 
-        If not, discard or reschedule it. A job for a disabled or unknown forwarder is discarded. A retry for a
-        suspended one is rescheduled for the end of the suspension.
+        A job for a disabled or unknown forwarder is discarded. A retry for a suspended one is rescheduled for the end
+        of the suspension. Other jobs pass even if their forwarder is suspended.
         """
         forwarder = self.forwarders.get(job.forwarder)
         if forwarder is None or forwarder.disabled:
@@ -486,7 +490,7 @@ class Dispatcher:
             self.jobs.counters.discarded += 1
 
     def _retry(self, in_flight: InFlightJob, failure: UpstreamFailure, decision: FailureDecision, now: float) -> None:
-        """Schedule a retry of a failed upstream request.
+        """Schedule a retry of a failed upstream request, unless the job is too old or no longer needed.
 
         If its client has sent a newer event meanwhile, that event is sent instead.
         """

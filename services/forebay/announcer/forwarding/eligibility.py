@@ -104,7 +104,10 @@ class _TorrentState:
 
 
 class EligibilityTable:
-    """The forwarding state of every torrent. Times are monotonic seconds."""
+    """Tracks when each torrent may next be announced to each upstream tracker, and which trackers know each client.
+
+    Times are monotonic seconds.
+    """
 
     def __init__(self) -> None:
         self._torrents: OrderedDict[bytes, _TorrentState] = OrderedDict()
@@ -146,7 +149,8 @@ class EligibilityTable:
     def knows(self, info_hash: bytes, peer_id: bytes, forwarder: ForwarderState) -> bool:
         """Return whether an upstream tracker has been told that this client is in the torrent's swarm.
 
-        That is the case from a forwarded announce of the client until its `stopped` event.
+        That is the case once the tracker has accepted an announce of the client. It ends when the tracker accepts the
+        client's `stopped` event, or when the record expires.
         """
         torrent = self._torrents.get(info_hash)
         return torrent is not None and torrent.knows(peer_id, forwarder.slot)

@@ -5,7 +5,8 @@
 - HTTP 429 suspends the tracker, because its rate limit applies to all torrents. The suspension lasts as long as
   Retry-After asks, within fixed bounds.
 - If the tracker asks for a short delay with `retry in`, the request is retried after that delay. If the delay is long,
-  the request is dropped, because the client will announce again.
+  the request is dropped, because the client will announce again. If a failure response has no `retry in`, its
+  `interval` counts as the delay.
 - HTTP 400, 403 or 404 without a `failure reason` is not retried, because the same request would fail again.
 - Any other failure is retried with exponential backoff. After the last attempt, the torrent is not announced to that
   tracker for a minute.
@@ -57,15 +58,15 @@ class FailureAction(Enum):
     """The reaction to a failed request."""
 
     DISABLE = auto()
-    """Send the forwarder nothing until it is enabled or its spec changes."""
+    """Send no announces to the upstream tracker until it is enabled again or its settings change."""
     SUSPEND = auto()
     """Send the forwarder nothing for a while."""
     RETRY = auto()
     """Send the same request again after a delay."""
     COMPLETE = auto()
-    """Do not retry, and do not announce the torrent to this tracker until the delay that it requested has passed."""
+    """Do not retry, and send this tracker no regular announce of the torrent until its requested delay has passed."""
     GIVE_UP = auto()
-    """Count the job as failed, and do not announce the torrent to this tracker for `FAILURE_COOLDOWN` seconds."""
+    """Do not retry, and send this tracker no regular announce of the torrent for `FAILURE_COOLDOWN` seconds."""
 
 
 class FailureDecision(NamedTuple):

@@ -13,13 +13,16 @@ class ForwarderSpec:
     """
 
     name: str
-    """Unique among an announcer's forwarders."""
+    """The name of this upstream tracker, which is unique among the announcer's forwarders."""
     url: str
     """Announce URL (http, https or udp), including any path and query."""
     host: str = ""
     """Overrides the Host header. The connection still goes to the URL's host."""
     ip: str = ""
-    """Address for the tracker to advertise to peers; if empty, it uses the source address."""
+    """The IP address that the upstream tracker is asked to give to other peers.
+
+    If it is empty, the tracker uses the source address of the request.
+    """
     timeout: float = 30
     """Seconds allowed for a whole request, including the response."""
     own: PolicyOverrides = NO_OVERRIDES

@@ -21,18 +21,20 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
 NO_SLOT = -1
-"""Slot number of an upstream tracker that has been paused ever since it was added.
+"""Placeholder for an upstream tracker that has no index (slot) in the per-torrent tables of announce times.
 
-A slot is a tracker's index in the per-torrent tables of announce times. Such a tracker has no index yet.
+A tracker gets its slot when it is first configured without being paused.
 """
 _WEIGHT = 0.02
 """Weight of a new response time in the moving average."""
 
 
 class ForwarderRegistry:
-    """Forwarder states by name. A changed spec counts as a different tracker and gets a fresh state.
+    """Holds the runtime state of each forwarder (upstream tracker), by name.
 
-    A paused forwarder is hidden, but any suspension or disablement still applies when it is resumed.
+    A forwarder whose settings change counts as a different tracker, and gets a fresh state. `get` and `all` leave out
+    paused forwarders. A pause keeps a forwarder's state, so it does not lift a suspension or enable a disabled
+    forwarder.
     """
 
     def __init__(self, changed: Callable[[], None]) -> None:
@@ -157,13 +159,16 @@ class ForwarderState:
         self.name = spec.name
         self.slot = slot
         self.blocked_until = -math.inf
-        """End of the current suspension; infinite if disabled."""
+        """The monotonic time until which this upstream tracker is suspended, or infinity if it is disabled."""
         self.cause: FailureCause | None = None
         """Machine-readable cause of the last suspension or disablement."""
         self.reason = ""
         """Human-readable form of `cause`."""
         self.failures = 0
-        """Consecutive requests that failed all their attempts or suspended the forwarder."""
+        """Number of consecutive failed requests to this upstream tracker.
+
+        A request counts only once it is given up, or if its failure makes the circuit breaker suspend the tracker.
+        """
         self.errors = 0
         """Attempts that failed or were refused, in total."""
         self.last_error: LastError | None = None

@@ -94,7 +94,7 @@ class Isolation:
     """
 
     def __init__(self, timers: Callable[[], Iterable[RequestTimer]]) -> None:
-        """Create the ranking. `timers` returns the request timers of all forwarders that can receive requests."""
+        """Create the ranking. `timers` returns the request timers of the forwarders that are not paused or disabled."""
         self._timers = timers
         self._best: Pace | None = None
 

@@ -17,10 +17,10 @@ It omits the client, because one retry per torrent and tracker is enough.
 
 
 class Job(NamedTuple):
-    """A unit of work for a worker. Times are monotonic seconds."""
+    """A forwarding job: one client's announce, to be sent to one upstream tracker. Times are monotonic seconds."""
 
     announce: Announce
-    """The request. A retry resends it unchanged, including the peer id."""
+    """The client's announce to forward. A retry resends it, unless the client has sent a newer event meanwhile."""
     forwarder: str
     """Name of the forwarder."""
     created: float

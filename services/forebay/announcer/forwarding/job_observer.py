@@ -9,7 +9,10 @@ if TYPE_CHECKING:
 
 
 class JobObserver(Protocol):
-    """Receives every change to a job. Methods must be fast and must not raise."""
+    """An interface that is notified of every change to a forwarding job, so that the jobs can be persisted.
+
+    Its methods must be fast and must not raise.
+    """
 
     def job_updated(self, job: Job) -> None:
         """Record the current state of a queued, scheduled or in-flight job."""

@@ -39,7 +39,7 @@ class QueueCounters:
     refused_full: int = 0
     """Number of times that a client's first announce was refused because the job queue was full."""
     rate_limited: int = 0
-    """First announces refused by the rate limit."""
+    """Number of times that a client's first announce of a torrent was refused by the rate limit."""
     throttled: int = 0
     """Number of times that throttling kept an announce from being sent to an eligible upstream tracker."""
     parked: int = 0
@@ -144,7 +144,7 @@ class JobTable:
         self.observer.job_updated(job)
 
     def restore(self, job: Job, now: float) -> bool:
-        """Add a job that was loaded from storage to the queue, or to the retry schedule if it must wait.
+        """Add a job that was stored or set aside to the queue, or to the retry schedule if it must wait.
 
         Returns False if a job with the same key is already pending, or if the retry schedule cannot take it.
         """
@@ -217,7 +217,8 @@ class JobTable:
     def supersede(self, key: PendingKey, announce: Announce) -> None:
         """Replace the announce of a waiting job with a newer one from the same client.
 
-        If the job's request is already running, the newer announce is recorded to be sent afterward.
+        If the job's request is already running, the newer announce is recorded to be sent afterward, unless it is a
+        redundant `started` event.
         """
         if in_flight := self._in_flight.get(key):
             in_flight.set_follow_up(announce)

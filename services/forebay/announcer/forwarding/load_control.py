@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
 SCALE_DOWN = 40
-"""Queue fill, in percent, below which workers are retired."""
+"""Fill level of the job queue, in percent, below which the number of workers is reduced."""
 SCALE_INTERVAL = 1.0
 """Minimum seconds between changes to the number of workers."""
 
@@ -41,7 +41,7 @@ def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> Forwa
 
 
 def throttles(queue: JobQueue, settings: ForwardingSettings) -> bool:
-    """Return whether the job queue is full enough for throttling.
+    """Return whether throttling is enabled and the job queue is full enough for it.
 
     While throttling, each announce is forwarded to at most `settings.throttle_top` upstream trackers.
     """
@@ -118,5 +118,5 @@ class Refusal:
 
     @property
     def retry_in(self) -> int:
-        """The delay in whole minutes, at least 1, as BEP 31 requires."""
+        """The delay for an HTTP response's `retry in` field: whole minutes and at least 1, as BEP 31 requires."""
         return max(1, math.ceil(self.retry_after / 60))

@@ -15,7 +15,7 @@ class FailureCause(StrEnum):
     NO_ROUTE = "NO_ROUTE"
     """The host or network is unreachable."""
     REJECTED = "REJECTED"
-    """HTTP 400, 403 or 404: the server rejects us or is not a tracker."""
+    """The server answered HTTP 400, 403 or 404. It rejects this announcer's request, or is not a tracker."""
     RETRY_NEVER = "RETRY_NEVER"
     """The tracker returned `retry in` = `never`."""
     TOO_MANY_REQUESTS = "TOO_MANY_REQUESTS"
@@ -32,7 +32,7 @@ class FailureCause(StrEnum):
     INTERNAL = "INTERNAL"
     """A bug in the announcer; see the log."""
     TOO_MANY_FAILURES = "TOO_MANY_FAILURES"
-    """The threshold of consecutive failures was reached."""
+    """The upstream tracker was disabled because `fail_threshold` consecutive requests to it failed."""
 
 
 @dataclass(frozen=True, slots=True)

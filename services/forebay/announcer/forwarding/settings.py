@@ -14,7 +14,7 @@ class ForwardingSettings:
     max_workers: int | None = None
     """Maximum number of workers; None means twice `workers`."""
     scale_threshold: int = 60
-    """Queue fill in percent at which workers are added. They are retired below `SCALE_DOWN`."""
+    """Fill level of the job queue, in percent, at which workers are added. They are removed below `SCALE_DOWN`."""
     rate_limit_threshold: int = 80
     """Fill level of the job queue, in percent, at which clients' first announces are rate limited."""
     rate_limit_per_second: float = 100
@@ -29,16 +29,16 @@ class ForwardingSettings:
     0 disables this throttling.
     """
     max_forwarders: int = 100
-    """Maximum forwarders per announce at any time."""
+    """Maximum number of upstream trackers to which one announce is forwarded, even without throttling."""
     retry_period: float = 300
-    """Retry delay sent to refused clients."""
+    """Seconds that a client is told to wait before retrying, if its announce is refused because of overload."""
     suspension: float = 300
     """Maximum seconds for which an upstream tracker is suspended because its requests keep failing.
 
     A tracker that answers HTTP 429 without a Retry-After header is also suspended for this long.
     """
     attempts: int = 5
-    """Attempts before a request counts as failed."""
+    """Number of attempts to send an announce to an upstream tracker before the request counts as failed."""
     retry_base: float = 0.5
     """Base of the retry delay in seconds. Retry n waits `retry_base * 2**n`."""
     fail_threshold: int = 0

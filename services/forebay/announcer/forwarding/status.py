@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.outcome import FailureCause
 
 UPCOMING = 10
-"""Number of scheduled jobs in a `QueueStatus`."""
+"""Maximum number of scheduled jobs that `QueueStatus.next_scheduled` lists."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,7 +56,11 @@ class QueueStatus:
 
 @dataclass(frozen=True, slots=True)
 class ForwarderStatus:
-    """The state of one forwarder. Times are in seconds, and None before the first response."""
+    """A snapshot of the state and statistics of one forwarder (upstream tracker).
+
+    Times are in seconds. `mean_response`, `last_interval` and `since_last_answer` are None until the tracker has
+    accepted an announce.
+    """
 
     name: str
     url: str

@@ -56,7 +56,7 @@ class WorkerPool:
         self._stopping = False
         self._workers: set[object] = set()
         self._occupied: dict[PendingKey, object] = {}
-        """For each running request, by job key, the worker that is busy waiting for its response."""
+        """The workers that are busy waiting for a response, by the key of the job that each one runs."""
 
     @property
     def workers(self) -> int:

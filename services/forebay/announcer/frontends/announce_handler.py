@@ -28,12 +28,16 @@ BOTH_FAMILIES = 4 + 16
 """Sum of the IPv4 and IPv6 address lengths. Subtracting one family's length gives the other's."""
 DEFAULT_MIN_INTERVAL = 900
 FIRST_INTERVAL = 60
-"""Seconds after which a new client is asked to return if the forwarders have supplied no peers yet."""
+"""The shortened announce interval, in seconds, for a new client while upstream trackers have supplied no peers.
+
+It also applies to known clients while the first upstream response for their torrent is expected soon, unless the
+forwarding queue is overloaded.
+"""
 OVERLOAD_INTERVAL = 300
 """Seconds after which a known client should announce again while the forwarding queue is overloaded.
 
-It applies if no upstream tracker has answered for the client's torrent yet. More frequent announces would lengthen the
-queue.
+It applies while the first upstream response for the client's torrent is still expected. More frequent announces would
+lengthen the queue.
 """
 LOOP_RETRY_SECONDS = 3600.0
 """Retry delay, in seconds, in the refusal of an announce that this announcer has forwarded to itself."""
@@ -116,14 +120,14 @@ class AnnounceHandler:
         self.access = access
         self.settings = settings
         self.trusted_clients: TrustedNetworks | None = None
-        """The clients that may state their own address."""
+        """The networks whose clients may give their own IP address in an announce, or None if no client may."""
         self.id = token_bytes(ANNOUNCER_ID_BYTES)
         """This announcer's random ID, which it adds to each announce that it forwards.
 
         An incoming announce that already carries this ID has gone around a forwarding loop.
         """
         self.returned = 0
-        """Number of announces that this announcer forwarded and that came back through other announcers."""
+        """Number of announces that came back through other announcers, or that reached the limit of forwarding hops."""
         self.is_due: Callable[[bytes, float], bool] = lambda *_: forward is not None
         """A function that says whether it is time to announce a torrent to any upstream tracker again.
 

@@ -57,7 +57,7 @@ class _Layout(NamedTuple):
     info_size: int
     interface_at: int
     option: tuple[int, int]
-    """The socket option that enables `pktinfo`."""
+    """The level and name of the socket option that makes the kernel report each packet's local address (`pktinfo`)."""
 
 
 _LAYOUTS = {
@@ -146,7 +146,7 @@ class DatagramBatch:
     def respond_later(self, return_path: bytes, response: bytes) -> int:
         """Send a delayed response to a packet of an earlier batch. Returns 1 if sending failed, and otherwise 0.
 
-        The current batch must have been answered.
+        This reuses the current batch's buffers, so call it only after that batch has been answered.
         """
         self._memory[:_PACKET_AT] = return_path
         return self.respond([response])

@@ -29,7 +29,10 @@ class GrpcHandler:
     async def announce_all(
         self, requests: Iterable[pb.ClientAnnounce], caller: bytes, now: float
     ) -> list[pb.AnnounceAnswer]:
-        """Return the responses to a batch. Announces that wait for upstream peers do so concurrently."""
+        """Handle a batch of announces, and return their responses in order.
+
+        Announces that have to wait for peers from upstream trackers wait concurrently.
+        """
         backpressure = self._handler.backpressure
         answers = []
         for request in requests:

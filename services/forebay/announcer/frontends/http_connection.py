@@ -33,7 +33,8 @@ class HttpConnection:
     It stops reading while a response is unsent or delayed, so that neither requests nor responses can pile up.
 
     Most clients send one request and then close the connection. Such a socket is read and answered directly, and is
-    never registered with the event loop. Setting up an asyncio transport would cost more than handling the announce.
+    registered with the event loop only if it has to wait. Setting up an asyncio transport would cost more than handling
+    the announce.
     """
 
     __slots__ = ("_clock", "_connections", "_protocol", "_socket", "is_reading", "last_active", "unsent")
@@ -61,7 +62,7 @@ class HttpConnection:
         connections.add(self)
 
     def trust(self, proxies: TrustedProxies) -> None:
-        """Replace the trusted proxies."""
+        """Set the proxies whose X-Forwarded-For headers this connection trusts."""
         self._protocol.trust(proxies)
 
     def read(self) -> None:

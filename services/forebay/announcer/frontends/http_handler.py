@@ -33,7 +33,11 @@ class HttpHandler:
         self._encoder = _encoder(handler.settings)
 
     def announce(self, query: bytes, address: bytes, now: float) -> bytes | asyncio.Future[bytes]:
-        """Return the bencoded response to an announce, which may be a failure, or a future if it is deferred."""
+        """Handle an HTTP announce, and return its bencoded response, which may report a failure.
+
+        Return a future for the response instead if it has to wait for upstream peers, or if announce handling is
+        paused.
+        """
         if self._handler.backpressure.pause:
             return asyncio.ensure_future(self._announce_later(query, address, now))
         try:
@@ -52,8 +56,9 @@ class HttpHandler:
     def _refresh(self, query: bytes, address: bytes, now: float) -> bytes | None:
         """Answer a routine announce from a known, unchanged client on a fast path.
 
-        Returns None, and changes nothing, for any other announce. Most announces are routine. The result is equivalent
-        to that of `AnnounceHandler.handle`, but needs fewer function calls.
+        Returns None, and changes nothing, if the announce needs full handling, for example because it must be
+        forwarded. Most announces are routine. The result is equivalent to that of `AnnounceHandler.handle`, but needs
+        fewer function calls.
         """
         handler, settings = self._handler, self._settings
         if settings is not handler.settings or (fields := read_refresh(query)) is None:

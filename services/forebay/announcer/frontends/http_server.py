@@ -43,9 +43,10 @@ class HttpLimits:
 
 
 class _Listener(socket.socket):
-    """Accepts connections as plain `SocketType` objects.
+    """A listening socket with a faster `accept`, which returns plain `SocketType` objects.
 
-    `socket.accept` builds two enum members and a Python wrapper for each, which takes as long as parsing its announce.
+    The standard `socket.accept` builds two enum members and a Python wrapper for each connection. That takes as long as
+    parsing an announce.
     """
 
     def __init__(self, listener: socket.socket) -> None:
@@ -116,7 +117,7 @@ class HttpServer:
 
 
 def _defer_accept(listener: socket.socket) -> None:
-    """Set `TCP_DEFER_ACCEPT`, so that a connection is accepted only once its request has arrived.
+    """Set `TCP_DEFER_ACCEPT`, so that a new connection is held back until it sends data or `DEFER_SECONDS` pass.
 
     The request can then be answered at once, without registering the socket with the event loop. The client's `connect`
     still completes immediately, so TCP probes succeed. The option is only an optimization, so errors are ignored.

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _END = b"\r\n\r\n"
 _LINE_FEED, _RETURN = b"\n\r"
-"""The byte values of LF and CR. Searching for an integer is several times as fast as for other bytes."""
+"""The byte values of LF and CR. Searching for an integer is several times as fast as for a `bytes` object."""
 MAX_HEAD_BYTES = 8192
 """Maximum size of the request line and headers."""
 _METHOD = b"GET "
@@ -46,9 +46,9 @@ class HttpServerProtocol:
         self.should_close = False
         """Whether to close the connection after sending the responses."""
         self.deferred: asyncio.Future[bytes] | None = None
-        """A future for the body of a response that is delayed until upstream trackers supply peers, or None.
+        """A future for the body of a delayed response, or None. Call `resume` when it is done.
 
-        Call `resume` when it is done.
+        A response is delayed while it waits for peers from upstream trackers, or while announce handling is paused.
         """
         self._handler = handler
         self._source = source
@@ -137,7 +137,11 @@ class HttpServerProtocol:
 
 
 def _is_announce(path: bytes, query: bytes) -> bool:
-    """Return whether opentracker would treat a request as an announce, e.g. `/announce.php` or `/a`."""
+    """Return whether a request is an announce, by the lenient rules of the opentracker software.
+
+    The path must start with `announce`, as `/announce.php` does. If the query has an `info_hash`, any path that starts
+    with `a` is enough.
+    """
     name = path.lstrip(b"/")
     return name.startswith(b"announce") or (name.startswith(b"a") and b"info_hash=" in query)
 
@@ -172,9 +176,10 @@ def head_error(head: bytes) -> HTTPStatus:
 
 @lru_cache(256)
 def read_headers(data: bytes) -> RequestHeaders:
-    """Parse what follows `HTTP/1.` in a request: the minor version and the headers. Accepts any input.
+    """Parse a request's minor HTTP version and its headers. `data` is the text that follows `HTTP/1.`.
 
-    Cached, because all clients of one program send the same headers.
+    Invalid input raises no error. Results are cached, because all instances of one BitTorrent client send the same
+    headers.
     """
     minor, *lines = data.split(b"\r\n")
     tokens: list[bytes] = []

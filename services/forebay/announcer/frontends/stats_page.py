@@ -29,7 +29,7 @@ PATH = b"/stats"
 CACHE_SECONDS = 1.0
 """Lifetime of a rendered page, so that many viewers cost no more than one."""
 MAX_FORWARDERS = 500
-"""Maximum number of forwarders shown. Blocked ones come first."""
+"""Maximum number of upstream trackers that the `/stats` page lists. Disabled and suspended ones come first."""
 PAUSED = "PAUSED"
 """The condition shown for a forwarder with `spec.pause` set."""
 Json = dict[str, Any]
@@ -173,7 +173,7 @@ class TrackerStatus(NamedTuple):
     spec: AnnouncerSpec
     queue: QueueStatus
     spilled: int
-    """Overflow jobs waiting in Redis."""
+    """Number of forwarding jobs that wait in Redis because they did not fit in the in-memory queue."""
     forwarders: Sequence[ForwarderStatus]
     paused: Sequence[ForwarderSpec]
     peers: int

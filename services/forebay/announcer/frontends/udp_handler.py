@@ -64,8 +64,8 @@ class UdpHandler:
         """Answer the periodic announces of known, unchanged clients in a batch of UDP packets.
 
         This fast path gives responses equivalent to those of `handle`. The result has one item per packet. The item is
-        None for any other packet, which the caller must then pass to `handle`. The packets of one torrent are still
-        processed in their original order.
+        None if the packet needs full handling, as an announce that must be forwarded does. The caller must then pass
+        that packet to `handle`. The packets of one torrent are still processed in their original order.
 
         The code is one flat loop, because function calls and temporary objects would cost more than the work itself.
         """

@@ -72,7 +72,10 @@ class UdpServer:
             asyncio.get_running_loop().add_reader(sock, self._read, sock, batch)
 
     def _read(self, sock: socket.socket, batch: Datagrams) -> None:
-        """Answer a batch of received packets. During a pause, they wait in the socket's buffer."""
+        """Read a batch of UDP packets from the socket, and answer them.
+
+        While announce handling is paused, nothing is read, and the packets wait in the socket's buffer.
+        """
         if pause := self.handler.pause:
             asyncio.get_running_loop().remove_reader(sock)
             pause.add_done_callback(lambda _: self._start_reading(sock, batch))

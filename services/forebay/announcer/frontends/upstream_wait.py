@@ -1,6 +1,7 @@
-"""Defers the response to a client's first announce until a forwarder has supplied peers.
+"""Delays the response to a client's first announce until an upstream tracker has supplied peers.
 
-A short interval alone would not help: libtorrent, for one, waits at least five minutes between announces.
+Answering at once with a short announce interval would not be enough. libtorrent, for example, waits at least five
+minutes between announces.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ class _Waiter(NamedTuple):
 
 
 class UpstreamWait:
-    """Delays announce responses until an upstream tracker has supplied peers for the torrent."""
+    """Delays announce responses for a limited time, so that an upstream tracker can supply peers for the torrent."""
 
     def __init__(self, dispatcher: Dispatcher) -> None:
         self._dispatcher = dispatcher
@@ -49,7 +50,10 @@ class UpstreamWait:
         return self._dispatcher.jobs.queue.reaches(self._dispatcher.settings.scale_threshold)
 
     def can_ask(self, info_hash: bytes, now: float, within: float) -> bool:
-        """Return whether a responsive upstream tracker may be sent this torrent in the next `within` seconds."""
+        """Return whether this torrent may be announced to some upstream tracker in the next `within` seconds.
+
+        Trackers that are unresponsive, disabled or waiting for a suspension to end do not count.
+        """
         next_announce = self._dispatcher.eligibility.next_announce
         return any(
             state.timer.pace is not Pace.SILENT

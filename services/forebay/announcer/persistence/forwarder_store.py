@@ -58,9 +58,10 @@ class ForwarderStore:
         self._lock = asyncio.Lock()
 
     def load(self) -> int:
-        """Disable or suspend the upstream trackers that the file lists, and return their number.
+        """Restore the saved suspensions and disablements of upstream trackers, and return how many are in effect.
 
-        An entry is ignored if its tracker's settings have changed.
+        An entry is ignored if its tracker's settings have changed, its suspension has ended, or the reason for
+        disabling the tracker no longer applies.
         """
         try:
             blocks = _parse(self._path.read_bytes())

@@ -1,7 +1,7 @@
 """Persists the announcer's forwarding jobs in Redis, so that they survive a restart.
 
-Each queued, scheduled or running job is a row of a job table in Redis (a `Timetable`). Jobs that do not fit in the
-in-memory queue go to a Redis stream instead.
+Each queued, scheduled or running job is a row of a job table in Redis (a `Timetable`). If overflow is enabled, jobs
+that do not fit in the in-memory queue go to a Redis stream instead.
 
 While Redis is full, new jobs are kept only in memory. Work that frees Redis memory continues: the rows of finished jobs
 are deleted, and jobs are still read out of the stream. A job that is read from the stream gets its row even then,
@@ -35,15 +35,18 @@ BATCH = 1000
 JOB_BYTES = 170
 """Estimated bytes of Redis memory per stored forwarding job, with an allowance for its long keys."""
 FLUSH_INTERVAL = 0.01
-"""Seconds between writes of job changes to Redis. A job that starts and finishes between two writes is never stored."""
-IDLE_FACTOR = 2
-"""Length of the pause between two writes to Redis, as a multiple of the previous write's duration.
+"""Seconds to collect job changes before the next write to Redis, unless a task is waiting for that write.
 
-This pause is used while forwarding workers are waiting for their jobs to be saved. It is never longer than
-`FLUSH_INTERVAL`.
+A job that starts and finishes between two writes is never stored.
+"""
+IDLE_FACTOR = 2
+"""Shortest pause between two writes to Redis, as a multiple of the previous write's duration.
+
+This pause is capped at `FLUSH_INTERVAL`. If no task is waiting for its jobs to be saved, a further pause of
+`FLUSH_INTERVAL` follows.
 """
 LEASE_CHECK_INTERVAL = 1.0
-"""Seconds between lease checks when there is nothing to write."""
+"""Seconds between checks that this process still has its lease on the jobs in Redis, while it is idle."""
 RETRY_DELAY = 0.5
 """Seconds to wait after a Redis error."""
 SHUTDOWN_TIMEOUT = 5.0
@@ -59,9 +62,9 @@ def describe_owner(owner: str) -> str:
 
 
 class JobStore:
-    """Persists the dispatcher's forwarding jobs in Redis, and stores there the jobs that do not fit in its queue.
+    """Persists the dispatcher's forwarding jobs in Redis. It requires a running event loop.
 
-    It requires a running event loop.
+    If `overflow` is set, it also stores the jobs that do not fit in the dispatcher's queue.
     """
 
     def __init__(self, dispatcher: Dispatcher, spill: Spill, clock: Clock, *, overflow: bool) -> None:
@@ -102,7 +105,7 @@ class JobStore:
 
     @property
     def spilled(self) -> int:
-        """Number of overflow jobs waiting in Redis."""
+        """Number of forwarding jobs that wait in Redis because they did not fit in the in-memory queue."""
         return len(self._stream)
 
     def job_updated(self, job: Job) -> None:
@@ -227,7 +230,7 @@ class JobStore:
         return self._dispatcher.restore(job, times.monotonic)
 
     async def _flush_cycle(self) -> None:
-        """Wait until there is work, then write the job changes to Redis once.
+        """Wait briefly for work, and if there is any, write the job changes to Redis once.
 
         This also moves jobs between the in-memory queue and the Redis overflow stream.
         """
@@ -257,7 +260,8 @@ class JobStore:
     async def _wait_for_work(self) -> bool:
         """Wait until jobs have to be written to Redis or read back.
 
-        Returns False after `LEASE_CHECK_INTERVAL`. Raises `LeaseLostError` if another process has taken over.
+        Returns False if there is still no work after `LEASE_CHECK_INTERVAL`. Raises `LeaseLostError` if this process
+        has lost a lease on the stored jobs, or if a lease may have expired.
         """
         # A waiter that arrived during the last flush needs another one, even if that flush left nothing to write.
         pending = self._changes or self._stream.has_unsynced or self._next_flush

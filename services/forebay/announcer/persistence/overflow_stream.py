@@ -9,7 +9,8 @@ A job first goes to a write buffer in memory, from there to the stream, and fina
 - The handling of announces pauses once the write buffer is half full, because a flood of announces creates jobs faster
   than Redis stores them.
 - While Redis is full, no jobs are added to the stream. It is still read, because that frees memory.
-- A job is skipped if its client has left the swarm in the meantime, because it would announce a peer that is gone.
+- A job is skipped if its client is known to have left the swarm in the meantime, because it would announce a peer that
+  is gone. A `stopped` announce is still sent.
 """
 
 from __future__ import annotations
@@ -59,8 +60,8 @@ class _FetchedJob(NamedTuple):
 class OverflowStream:
     """A FIFO queue in Redis for the forwarding jobs that do not fit in the in-memory queue.
 
-    A job passes through a write buffer, a Redis stream and a read buffer, and then returns to the in-memory queue. No
-    jobs are accepted while Redis is unavailable or full. The dispatcher then drops or refuses them.
+    A job normally passes through a write buffer, a Redis stream and a read buffer, and then enters the in-memory queue.
+    No jobs are accepted while Redis is unavailable or full. The dispatcher then drops or refuses those that do not fit.
     """
 
     def __init__(self, dispatcher: Dispatcher, spill: Spill, clock: Clock, signal: Callable[[], None]) -> None:
@@ -71,7 +72,8 @@ class OverflowStream:
         Jobs that are already in the stream move back to the queue either way.
         """
         self.usable = False
-        """Whether this process has the lease on the Redis stream, and the last Redis operation succeeded."""
+        """Whether this process has the lease on the Redis stream and can use Redis. It stays True while Redis is full.
+        """
         self.is_returning = False
         """True while jobs read from Redis are being passed to the dispatcher."""
         self.backpressure = Backpressure()
@@ -249,7 +251,7 @@ class OverflowStream:
             self._fetched.append(_FetchedJob(job, entry.id))
 
     async def _store(self) -> None:
-        """Write one batch of buffered jobs."""
+        """Append one batch of jobs from the write buffer to the Redis stream."""
         batch = list(islice(self._unwritten, BATCH))
         times = ClockReading(self._clock.monotonic(), self._clock.wall())
         try:
@@ -277,7 +279,7 @@ class OverflowIndex:
     """An in-memory index of the newest jobs in the Redis overflow stream, and of clients that have stopped.
 
     It is used to skip duplicate jobs, and the jobs of clients that have left. Its size is limited, so old entries are
-    evicted. That is safe: a duplicate job may then enter the stream, but it is detected when it returns to the queue.
+    evicted. That loses no jobs: at worst, a job that could have been skipped is stored or sent.
     """
 
     def __init__(self, capacity: int) -> None:

@@ -18,7 +18,7 @@ NAME = "swarms"
 TEMPORARY = f"{NAME}.new"
 DAMAGED = f"{NAME}.damaged"
 WINDOW = 1 << 20
-"""Bytes to read at a time when searching for the next block."""
+"""Bytes to read at a time when searching a damaged snapshot file for the start of the next block."""
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -29,7 +29,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class SwarmStore:
-    """Saves and loads a swarm table. Peers from upstream trackers are not saved; later responses restore them."""
+    """Saves the swarm table to a snapshot file on disk, and loads it at startup.
+
+    Peers learned from upstream trackers are not saved, because later responses of those trackers supply them again.
+    """
 
     def __init__(self, table: SwarmTable, directory: Path, interval: float, clock: Clock) -> None:
         self.interval = interval
@@ -61,7 +64,10 @@ class SwarmStore:
         return peers
 
     async def run(self) -> NoReturn:
-        """Write a snapshot every `interval`, with pauses for serving clients."""
+        """Write a snapshot of the swarms every `interval` seconds, until cancelled.
+
+        Each snapshot is written in short steps, with pauses in which clients are served.
+        """
         while True:
             await self._clock.sleep(self.interval)
             await self._save(IDLE_FACTOR)

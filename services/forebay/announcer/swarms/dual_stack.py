@@ -11,8 +11,8 @@ if TYPE_CHECKING:
 class DualStackClients:
     """Counts the clients that are in both a swarm's IPv4 and IPv6 peer lists, so that each is counted once.
 
-    The counts are those of the duplicate entries. They are chosen so that a client which seeds over either IP version
-    remains a seeder in the swarm's totals.
+    `seeders`, `leechers` and `paused` are the amounts to subtract from the sums of the two lists. After that
+    subtraction, a client that seeds over either IP version still counts as a seeder.
     """
 
     __slots__ = ("_entries", "_v4", "_v6", "leechers", "paused", "seeders")

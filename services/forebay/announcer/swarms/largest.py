@@ -13,9 +13,9 @@ if TYPE_CHECKING:
 
 TOP_COUNT = 20
 CALLS_PER_SCAN = 60
-"""Maximum calls of `scan` needed to cover all swarms."""
+"""Maximum number of `LargestSwarms.scan` calls needed to examine every swarm once. It sets the batch size."""
 MIN_BATCH = 2000
-"""Minimum number of swarms that one call of `LargestSwarms.scan` examines. They take about a millisecond."""
+"""Minimum batch size of `LargestSwarms.scan`, in swarms. Examining this many takes about a millisecond."""
 
 Rank = tuple[int, bytes]
 """A swarm's peer count and info hash, which is the key for ranking swarms by size."""
@@ -24,7 +24,7 @@ Rank = tuple[int, bytes]
 class LargestSwarms:
     """Ranks the swarms by their number of peers, a batch at a time.
 
-    If `scan` is called once per second, the ranking is at most about a minute old.
+    If `scan` is called once per second, the ranking is renewed at least once a minute.
     """
 
     def __init__(self, table: SwarmTable) -> None:
@@ -35,7 +35,7 @@ class LargestSwarms:
         self._batch_size = MIN_BATCH
 
     def scan(self) -> None:
-        """Compare the peer counts of the next few swarms.
+        """Compare the peer counts of the next batch of swarms.
 
         The ranking is replaced once all swarms have been compared.
         """

@@ -183,7 +183,7 @@ class PeerList:
         self._pause(endpoint, False)
 
     def expire(self, before: float, limit: int, on_removed: Callable[[bytes], None] | None = None) -> bool:
-        """Remove up to `limit` peers last seen before `before`. Returns True if no expired peers remain.
+        """Remove up to `limit` peers last seen before `before`. Returns False if more expired peers may remain.
 
         `on_removed` is called for each removed peer with its identity (peer ID plus key).
         """

@@ -39,7 +39,10 @@ class Swarm:
         """Counts the clients that announce over both IPv4 and IPv6. None until the swarm has a peer list for each."""
 
     def __len__(self) -> int:
-        """Return the number of local endpoints."""
+        """Return the number of peer entries of the clients that announce directly to this tracker.
+
+        A client that announces over both IPv4 and IPv6 counts twice.
+        """
         return len(self._v4 or ()) + len(self._v6 or ())
 
     @property
@@ -108,7 +111,7 @@ class Swarm:
         """Update the last-seen time of a known, unchanged client, and return the data for its response.
 
         The result has the seeder count, the leecher count and a compact peer list. It is None for a new or changed
-        client.
+        client, and for a partial seed.
         """
         peers = self._v4 if len(endpoint) == V4 + PORT else self._v6
         if peers is None or (packed := peers.refresh(endpoint, client, seeder, count, now, random)) is None:
@@ -144,7 +147,7 @@ class Swarm:
     def expire(self, before: float, limit: int, now: float) -> bool:
         """Remove the peers that last announced before `before`, at most `limit` per IP address family.
 
-        Returns True if no expired peers remain.
+        Expired peers from upstream trackers are dropped too. Returns False if more expired peers may remain.
         """
         if self._upstream is not None and self._upstream.expire(now):
             self._upstream = None
@@ -166,7 +169,10 @@ class Swarm:
         self._find_dual_stack()
 
     def sizes(self) -> tuple[int, int]:
-        """Return the numbers of seeders and leechers: the local or the upstream count, whichever is higher."""
+        """Return the swarm's numbers of seeders and leechers.
+
+        Each is the higher of this tracker's own count and the count that upstream trackers report.
+        """
         complete = incomplete = 0
         if (peers := self._v4) is not None:
             complete = peers.seeders

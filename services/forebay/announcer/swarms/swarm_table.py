@@ -22,7 +22,10 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 
 CALLS_PER_SCAN = 60
-"""Calls of `expire` needed to cover all swarms, unless very many peers expire."""
+"""Number of `SwarmTable.expire` calls over which one scan of all swarms is spread.
+
+A scan can take fewer calls if the table is small, and takes more if very many peers expire.
+"""
 EXPIRY_BATCH = 2000
 """Approximate limit on the expired peers that one call of `SwarmTable.expire` removes.
 
@@ -135,7 +138,10 @@ class SwarmTable:
         return swarm, swarm.put(announce, now)
 
     def stats(self, info_hash: bytes) -> SwarmStats:
-        """Return a swarm's statistics, or only the completed count of a torrent without peers."""
+        """Return a torrent's scrape statistics.
+
+        If it has no swarm, only the count of completed downloads can be nonzero.
+        """
         swarm = self._swarms.get(info_hash)
         return swarm.stats() if swarm is not None else SwarmStats(0, self._completed.get(info_hash, 0), 0, 0)
 

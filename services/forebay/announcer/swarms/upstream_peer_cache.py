@@ -16,12 +16,15 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.sampling import Random
 
 LIFETIME = 3600.0
-"""Seconds after which the cache of upstream peers starts a new set and drops its oldest one.
+"""Seconds after which the cache of upstream peers drops its older set of peers and starts a new one.
 
 Few trackers use a longer announce interval.
 """
 MAX_PEERS = 100
-"""Maximum peers per generation and address family, so that upstream responses cannot exhaust memory."""
+"""Maximum upstream peers per IP address family in each of the cache's two sets (current and previous).
+
+The limit keeps upstream responses from exhausting memory.
+"""
 
 
 class CacheGeneration(NamedTuple):
@@ -73,7 +76,10 @@ class UpstreamPeerCache:
         return max(self._previous.incomplete, self._current.incomplete)
 
     def add_upstream_peers(self, generation: CacheGeneration, is_local: Callable[[bytes], bool], now: float) -> None:
-        """Merge an upstream response, skipping peers that announce to this tracker directly."""
+        """Add the peers and counts from an upstream tracker's response to the cache.
+
+        Peers for which `is_local` is true are skipped, because they announce to this tracker directly.
+        """
         self.expire(now)
         remote, remote6 = _remote_only(generation.peers, 6, is_local), _remote_only(generation.peers6, 18, is_local)
         previous, current = self._previous, self._current

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from forebay.runtime.network.happy_eyeballs import AddressInfo
 
 TTL = 10.0
-"""Seconds for which the result of a DNS lookup is cached."""
+"""Seconds for which the result of a successful DNS lookup is used without a new lookup."""
 REFRESH_WAIT = 0.5
 """Seconds to wait for a repeated DNS lookup before the expired cache entry is used instead.
 
@@ -75,9 +75,9 @@ class DnsCache:
 
 
 def _numeric(host: str, port: int) -> list[AddressInfo]:
-    """Return the socket addresses of `host` if it is an IP address, or an empty list if it is a host name.
+    """Return the socket addresses of `host` if it is an IP address, and otherwise an empty list.
 
-    Raises `socket.gaierror` if it is neither.
+    Raises `socket.gaierror` if `host` cannot be encoded as a domain name (IDNA).
     """
     try:
         host.encode("idna")

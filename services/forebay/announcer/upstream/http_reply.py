@@ -60,7 +60,10 @@ class ReplyReader:
         """Number of bytes at the start of `_unread` that were already searched for a line feed, without a match."""
         self._on_line = self._status_line
         self._remaining = 0
-        """Number of bytes of the body, or of its current chunk, that have not been received yet."""
+        """Number of bytes of the body, or of its current chunk, that have not been received yet.
+
+        For a body of unknown length, it starts at a value above the size limit.
+        """
         self._status, self._reason = 0, ""
         self._headers: dict[str, str] = {}
         self._body = bytearray()
@@ -82,7 +85,10 @@ class ReplyReader:
         return self._reply() if self._is_complete else None
 
     def end(self) -> HttpReply:
-        """Return the reply that was received before the connection closed. Raises `HttpError` if it is truncated."""
+        """Return the reply that was received before the connection closed.
+
+        Raises `HttpError` if it is truncated, unless its body is already a complete bencoded value.
+        """
         if not self._has_head or (self._is_delimited and not self._is_complete and not self._has_whole_value()):
             raise HttpError(f"the connection was closed {'during the' if self.received else 'without a'} response")
         return self._reply()

@@ -22,7 +22,10 @@ MAX_HOST_LENGTH = 260
 
 _PORTS = {"http": 80, "https": 443}
 _SAFE_CHARACTERS = "".join(chr(code) for code in range(0x21, 0x7F))
-"""Characters to leave unescaped, because the URL is already percent-encoded."""
+"""The characters that are not percent-encoded in a URL's path and query: printable ASCII except the space.
+
+They include `%`, because the URL is already percent-encoded.
+"""
 _HEADERS = "User-Agent: Forebay\r\nAccept: */*\r\nAccept-Encoding: gzip\r\n"
 
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 MAX_REDIRECTS = 5
 MAX_RETRY_AFTER_LENGTH = 64
-"""Characters of a Retry-After header that are parsed. An HTTP date has 29."""
+"""Maximum number of characters of a Retry-After header that are parsed. An HTTP date has 29 characters."""
 URL_CACHE_SIZE = 4096
 """Number of parsed tracker URLs to cache."""
 _REDIRECTS = range(300, 400)
@@ -104,7 +104,7 @@ def _body(reply: HttpReply) -> bytes:
 
 
 def _refusal(reply: HttpReply) -> UpstreamFailure | None:
-    """Return the `failure reason` of a tracker that refuses a torrent with a 4xx status.
+    """Return the failure that a tracker reports as `failure reason` in a 4xx reply, or None if there is none.
 
     Status 429 is excluded, because it concerns all torrents.
     """
@@ -150,7 +150,7 @@ class TrackerIds:
         self._ids: OrderedDict[_Key, bytes] = OrderedDict()
 
     def get(self, url: str, info_hash: bytes) -> bytes:
-        """Return the `tracker id` that an upstream tracker last sent for a torrent, or empty bytes if none."""
+        """Return the `tracker id` that an upstream tracker last sent for a torrent, or b"" if none is cached."""
         key = url, info_hash
         if key not in self._ids:
             return b""

@@ -15,7 +15,7 @@ from forebay.announcer.wire.bencode import decode
 MAX_REASON_LENGTH = 200
 """A tracker's error message is truncated to this many characters."""
 MAX_TRACKER_ID_BYTES = 256
-"""Longer tracker ids are ignored."""
+"""Maximum length in bytes of the `tracker id` in an upstream tracker's response. A longer one is ignored."""
 
 
 class ParsedResponse(NamedTuple):

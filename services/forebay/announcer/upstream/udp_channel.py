@@ -24,7 +24,10 @@ class TrackerError(Exception):
 
 
 class UdpChannel(asyncio.DatagramProtocol):
-    """A connected UDP socket, so it receives only the tracker's packets and is notified of ICMP errors."""
+    """A UDP socket for exchanging requests and responses with one upstream tracker.
+
+    The socket is connected, so it receives only that tracker's packets and is notified of ICMP errors.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -104,9 +107,10 @@ class UdpChannel(asyncio.DatagramProtocol):
             self._connection = None
 
     async def request(self, action: int, request: Callable[[int], bytes], seconds: float) -> bytes | None:
-        """Send `request(transaction)` once, and return the response, or None if there is none within `seconds`.
+        """Send one request to the tracker, and return the response, or None if none arrives within `seconds`.
 
-        Raises `TrackerError` for an error packet, or `OSError` for a socket error.
+        `request` builds the packet from a new transaction ID. The packet is not retransmitted. Raises `TrackerError`
+        for an error packet, or `OSError` for a socket error.
         """
         transaction = self._new_transaction()
         response: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()

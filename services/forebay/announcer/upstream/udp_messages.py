@@ -116,7 +116,10 @@ def _url_data(url: str) -> bytes:
 
 
 def read_announce_response(response: bytes, *, ipv6: bool, local_address: bytes = b"") -> Outcome:
-    """Decode an announce response. Its peers have the address family of the packet."""
+    """Decode a UDP tracker's announce response.
+
+    `ipv6` says whether the packet arrived over IPv6. If so, it lists IPv6 peers, and otherwise IPv4 peers.
+    """
     body = response[HEAD:]
     if not body:  # opentracker refuses an unlisted torrent in this way.
         return UpstreamFailure(FailureCause.FAILURE_REASON, "the tracker refused the torrent without a reason")

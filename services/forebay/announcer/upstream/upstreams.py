@@ -54,7 +54,10 @@ class UpstreamClient:
 
 
 def redact_keys(text: str, url: str) -> str:
-    """Cut every URL in `text` after its host, and mask the parts of `url` that could be passkeys."""
+    """Remove tracker passkeys from the message `text`.
+
+    Every URL in it is cut off after the host. Any part of the tracker's `url` that could be a passkey is masked too.
+    """
     text = _URL.sub(lambda found: f"{found[1].partition('://')[0]}://{found[2]}", text)
     for key in sorted(_keys(url), key=len, reverse=True):
         text = text.replace(key, HIDDEN)

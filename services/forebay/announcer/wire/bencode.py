@@ -24,7 +24,8 @@ MAX_DEPTH = 32
 MAX_VALUES = 50_000
 """Maximum number of bencoded values in one response from a tracker.
 
-It limits how long decoding blocks the event loop. Each peer that is listed as a dictionary counts as four values.
+It limits how long decoding blocks the event loop. A peer that is listed as a dictionary typically counts as four
+values.
 """
 
 _INTEGER = re.compile(rb"i(-?[0-9]{1,20})e")

@@ -20,7 +20,10 @@ UNKNOWN_LEFT = 2**64 - 1
 """The `left` value of a client that does not know the torrent's size."""
 _EVENTS = {event.value.encode(): event for event in Event}
 _PERCENT, _EQUALS, _LINE_FEED, _RETURN = b"%=\n\r"
-"""The byte values of `%`, `=`, LF and CR. Searching for an integer is several times as fast as for other bytes."""
+"""The byte values of `%`, `=`, LF and CR.
+
+Searching for an integer is several times as fast as searching for a `bytes` object.
+"""
 _OTHER = rb"(?!(?:info_hash|peer_id|port|left|key|numwant|compact|event|forebay_via)\b)[^&]*+"
 """Regular expression for a query parameter that the fast path for routine announces can ignore."""
 _REFRESH = re.compile(
@@ -127,7 +130,7 @@ def read_refresh(query: bytes) -> tuple[bytes, bytes, bytes, bool, int | None] |
 
     The result is a tuple for the fast path `Swarm.refresh`. It has the info hash, the port as two bytes, the peer ID
     followed by the key, whether the client is a seeder, and `numwant`. Returns None for any other query, including a
-    malformed one.
+    malformed one. Port 0 is not rejected here.
     """
     if (match := _REFRESH.fullmatch(b"&" + query)) is None:
         return None

@@ -1,6 +1,7 @@
-"""Encodes the `peers` field of a gRPC `AnnounceAnswer`.
+"""Encodes the `peers` field of a gRPC `AnnounceAnswer` directly in the protobuf wire format.
 
-Peers are most of an answer, and a message object for each would cost several times as much as its bytes.
+Peers make up most of a response. Creating a protobuf message object for each would be several times as expensive as
+writing its bytes.
 """
 
 from __future__ import annotations
@@ -33,7 +34,10 @@ _PORT_START = [_PORT + bytes([low | 0x80]) for low in range(256)]
 Each item has the first two bytes of the encoded field: its tag, and the first byte of the varint.
 """
 _PORT_END = [bytes([bits & 0x7F | 0x80, bits >> 7]) for bits in range(512)]
-"""The port field's last two varint bytes, indexed by the port's upper nine bits."""
+"""Lookup table for protobuf-encoding a peer's port, indexed by the port's upper nine bits.
+
+Each item has the last two bytes of the port's three-byte varint.
+"""
 _EMBEDS_IPV4 = bytes(10)
 
 

@@ -80,7 +80,10 @@ def read_announce(packet: bytes, address: bytes) -> Announce:
 
 
 def stated_address(packet: bytes, source: bytes) -> bytes:
-    """Return the address in an announce's IP field; empty if it names none. The field is unused over IPv6."""
+    """Return the IPv4 address that a client put in the IP field of its UDP announce.
+
+    The result is empty if the field is zero, or if the packet's `source` is an IPv6 address.
+    """
     address = packet[_ADDRESS_FIELD]
     return address if any(address) and len(address) == len(source) else b""
 
