@@ -3,9 +3,12 @@
 PAUSED = "forebay.dev/paused"
 """Annotation that suspends the reconciliation of a resource while its value is `true`."""
 BACKUP_NOW = "forebay.dev/backup-now"
-"""Annotation that requests a backup from a ScheduledBackup. Each change to a new value starts one."""
+"""Annotation that requests a backup from a ScheduledBackup. Set a new value to request another one."""
 PURGE = "forebay.dev/purge"
-"""Annotation of a Spill with the UIDs of deleted services to purge now, separated by commas."""
+"""Annotation on a Spill that requests the immediate removal of deleted services' Redis keys.
+
+Its value is the UIDs of those services, separated by commas.
+"""
 ARGO_CD_OPTIONS = {
     "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
     # Otherwise a retained claim would leave the application out of sync.

@@ -1,4 +1,4 @@
-"""Defines the owner name under which an archive job claims a queue for its exclusive use.
+"""Defines the prefix of the owner name under which an archive job claims a queue for its exclusive use.
 
 Spark workers import this module, so it must not import any resource model.
 """

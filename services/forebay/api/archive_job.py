@@ -1,4 +1,4 @@
-"""What the operator and `forebay up` share to run an archive job: its arguments, restart delays and metrics."""
+"""Builds the arguments, restart delays and metrics of archive jobs, for both the operator and `forebay up`."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta

@@ -14,8 +14,8 @@ R = TypeVar("R")
 class BatchCache(Generic[T, R]):
     """Applies a pure function to a batch of values, and reuses the results of the previous batch.
 
-    Values with the same `key` share one result, which callers must not modify. The default key is the object's `id`,
-    which suits immutable objects.
+    A result is reused for a value with the same `key`, so callers must not modify it. The default key is the object's
+    `id`, which suits immutable objects.
     """
 
     def __init__(self, compute: Callable[[T], R], key: Callable[[T], Hashable] = id) -> None:
@@ -39,7 +39,10 @@ class BatchCache(Generic[T, R]):
 
 
 def content_key(value: Any) -> Hashable:
-    """Return a key that equals another only for the same JSON data. Unlike `==`, it distinguishes `true` from 1."""
+    """Return a cache key that is derived from the content of the JSON data `value`.
+
+    Two keys are equal only if the data is the same. Unlike `==` on the data, the keys distinguish `true` from 1.
+    """
     try:
         # Version 2 has no references between objects, which would make the output depend on their identity.
         return marshal.dumps(value, 2)

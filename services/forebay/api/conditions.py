@@ -34,7 +34,7 @@ class Condition(Protocol):
 
 @dataclass(frozen=True)
 class Has:
-    """A field has a value."""
+    """A condition that holds if the spec field `field` is set."""
 
     field: str
 
@@ -51,7 +51,7 @@ class Has:
 
 @dataclass(frozen=True)
 class Equals:
-    """A field has a certain value."""
+    """A condition that holds if the spec field `field` equals a given value."""
 
     field: str
     value: str | int | bool
@@ -68,7 +68,7 @@ class Equals:
 
 @dataclass(frozen=True)
 class Matches:
-    """A text field contains a match of a regular expression."""
+    """A condition that holds if a text field of the spec contains a match of a regular expression."""
 
     field: str
     pattern: str
@@ -86,7 +86,10 @@ class Matches:
 
 @dataclass(frozen=True)
 class Lists:
-    """A condition that holds if a list field contains one of `items`. Without `items`, any non-empty list does."""
+    """A condition that holds if a list field of the spec contains one of `items`.
+
+    If `items` is empty, it holds for any non-empty list.
+    """
 
     field: str
     items: tuple[str, ...] = ()
@@ -106,9 +109,9 @@ class Lists:
 class Unchosen:
     """A condition that holds if a field has its default value, and the manifest did not set it explicitly.
 
-    The API server fills in defaults. After that, only the record that an apply leaves on the object shows which fields
-    the author set. Helm 3 and `kubectl create` leave no such record. The admission policy gives no warning then,
-    because the author could not silence it by setting the field.
+    The API server fills in defaults. After that, only the last-applied annotation or the managed fields of a
+    server-side apply show which fields the author set. Helm 3 and `kubectl create` leave neither. The admission policy
+    gives no warning then, because the author could not silence it by setting the field.
     """
 
     field: str
@@ -188,9 +191,9 @@ class Not:
 
 
 def with_server_side_record(body: dict[str, Any]) -> dict[str, Any]:
-    """Return a cluster object with the fields set by server-side apply added to its last-applied annotation.
+    """Return a Kubernetes object whose last-applied annotation also lists its server-side applied spec fields.
 
-    `Unchosen` reads that annotation to learn which fields the author set.
+    The condition `Unchosen` reads that annotation to learn which fields the author set explicitly.
     """
     metadata = body["metadata"]
     applies = (

@@ -1,6 +1,6 @@
-"""Writes and reads the sentence at the end of each CRD's description that names the Forebay release.
+"""Records the Forebay release in a sentence at the end of each CRD's description, and reads it back.
 
-The release is kept in the description because every account may read that, but not the CRD objects themselves.
+The description is used because every account may read it, whereas not every account may read the CRD objects.
 """
 
 import re

@@ -45,7 +45,10 @@ class DeviceKeys:
 
 
 def parse_key_file(text: str) -> tuple[list[KeyLine], list[tuple[int, str]]]:
-    """Return the valid lines, and the number and the problem of each other one. `#` begins a comment line."""
+    """Parse a device key file, and return its valid lines and a (line number, problem) pair for each invalid one.
+
+    Blank lines, and comment lines that begin with `#`, are skipped.
+    """
     lines: list[KeyLine] = []
     problems: list[tuple[int, str]] = []
     for number, line in enumerate(_LINE_END.split(text), 1):

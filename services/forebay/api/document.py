@@ -60,7 +60,10 @@ class Document:
     `check` raises these errors, so they do not matter in a document that is skipped.
     """
     doubts: dict[Path, str] = field(default_factory=dict)
-    """Warnings about values that may not mean what their author intended, by path. They quote no value."""
+    """Warnings about values that may not mean what their author intended, by the value's path.
+
+    The warnings never include the value itself.
+    """
     unquoted: dict[Path, str] = field(default_factory=dict, repr=False)
     """The original text of each unquoted string and floating-point number in the document, by its path."""
 
@@ -122,7 +125,10 @@ def _syntax_error(file: str, line: str, problem: str) -> ManifestError:
 
 
 def _check_depth(file: str, text: str) -> None:
-    """Refuse deep nesting before the nodes are built: the C parser would overflow its stack."""
+    """Raise `ManifestError` if YAML text is nested more deeply than `MAX_DEPTH`.
+
+    Call this before building the node tree, because PyYAML's C parser would overflow its stack.
+    """
     depth = 0
     for event in yaml.parse(text, Loader=Loader):
         depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
@@ -136,9 +142,9 @@ class _Reader:
 
     def __init__(self, document: Document, budget: int) -> None:
         self.budget = budget
-        """Number of bytes that expanding YAML aliases may still add to the document.
+        """Number of bytes that expanding YAML aliases may still add. All documents of a file share this limit.
 
-        Without this limit, nested aliases could expand a small file to gigabytes.
+        Without it, nested aliases could expand a small file to gigabytes.
         """
         self._document = document
         self._seen: set[int] = set()
@@ -159,7 +165,8 @@ class _Reader:
     def _visit(self, node: yaml.Node, path: Path, depth: int) -> None:
         """Check the size and depth limits for a YAML node, and raise `ManifestError` if one is exceeded.
 
-        A node that was seen before is an alias. It uses up about as much of the size budget as a line with its value.
+        A node that was seen before is being expanded from an alias. The approximate length of a line with its value is
+        then subtracted from `budget`.
         """
         if id(node) in self._seen:
             self.budget -= 2 * (depth + 1) + len(node.value)

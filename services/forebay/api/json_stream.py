@@ -1,6 +1,7 @@
-"""Rewrites JSON as YAML with the same values on the same lines, so that one parser reads both.
+"""Converts JSON to YAML, preserving values and line numbers, so that the YAML parser can read both formats.
 
-YAML parsers read most JSON, but neither a series of objects, as jq writes it, nor every character of a string.
+YAML parsers accept most JSON as it is. They do not accept concatenated objects, such as the output of jq, or some
+characters in strings.
 """
 
 import json

@@ -1,6 +1,6 @@
-"""The registry of resource kinds, from which the CRDs, the operator, the plugin and the console take their lists.
+"""The registry of Forebay's resource kinds, shared by the CRDs, the operator, the kubectl plugin and the console.
 
-It does not import the models, which take a second to build.
+This module does not import the resource models, because they take a second to load.
 """
 
 from collections.abc import Mapping
@@ -29,9 +29,9 @@ class ResourceKind:
     name: str
     short_name: str
     is_service: bool = False
-    """Whether it has pods that serve gRPC."""
+    """Whether resources of this kind run pods that serve gRPC, as a Store does."""
     uses_spill: bool = False
-    """Whether it has `spec.spillRef`."""
+    """Whether resources of this kind can refer to a Spill (Redis overflow store) in `spec.spillRef`."""
     parent: str = ""
     """The kind of the service that this kind configures, such as `Store` for a StoreQueue, or empty."""
     has_target: bool = False

@@ -256,7 +256,7 @@ def _is_joined(document: Document) -> bool:
 
 
 def _is_kustomization(document: Document) -> bool:
-    """Return whether a document is for kustomize. Flux has a resource of the same kind."""
+    """Return whether a document is a kustomize `Kustomization`, and not the Flux resource with the same kind name."""
     if _kind(document) != "Kustomization":
         return False
     return "spec" not in document.value or not is_foreign(document.value)
@@ -298,7 +298,10 @@ def _is_object(value: object) -> bool:
 
 
 def _preview(file: Path) -> str:
-    """Return as much of a file's text as can be read, also if it is UTF-16 without a byte order mark."""
+    """Return up to `MAX_TEXT_BYTES` of a file as text, or an empty string if the file cannot be read.
+
+    Invalid bytes are replaced. NUL characters are removed, so that UTF-16 without a byte order mark is readable too.
+    """
     try:
         with file.open("rb") as stream:
             return decode_text(stream.read(MAX_TEXT_BYTES), errors="replace").replace("\0", "")

@@ -135,7 +135,8 @@ def _read_secrets(
 ) -> Secrets:
     """Return the values of the Secrets among the manifests.
 
-    A binary value is an error only if a resource refers to it. So is a duplicate Secret, unless `partial` is set.
+    A binary value is an error only if a resource refers to it. A duplicate Secret is an error if a resource refers to
+    it, or if `partial` is set.
     """
     needed: dict[str, set[str]] = {}
     for resource in resources if documents else ():
@@ -215,8 +216,8 @@ def read_object(value: object, *, lenient: bool = False) -> ParsedManifest:
 def check_together(results: Sequence[ParsedManifest], *, partial: bool = False) -> None:
     """Check the parsed manifests against each other, and add any violations to `results`.
 
-    It finds duplicate names, references to missing parent resources, and Peerfeeds that are invalid with their
-    Outfeed's defaults.
+    It finds duplicate names, and Peerfeeds that are invalid with their Outfeed's defaults. Unless `partial` is set, it
+    also finds references to missing parent resources.
     """
     seen: set[tuple[str, str, str]] = set()
     for parsed in results:

@@ -25,7 +25,10 @@ MAX_TYPE_BYTES = 512 << 10
 The size is limited because the descriptors are stored in the Delta table's log.
 """
 MAX_INLINE_LENGTH = 120_000
-"""Maximum length of a base64-encoded protobuf descriptor set. It must fit into one command-line argument."""
+"""Maximum length of a base64-encoded protobuf descriptor set that is written in a manifest.
+
+It must fit into one command-line argument.
+"""
 
 _WELL_KNOWN = {
     f"google/protobuf/{name}.proto": f"google.protobuf.{name}_pb2"

@@ -90,7 +90,10 @@ def is_costly(hashed: str) -> bool:
 
 
 def verify_password(hashed: str, password: bytes) -> bool:
-    """Return whether a valid hash is that of a password. It blocks, but lets other threads run."""
+    """Return whether `password` matches the hash `hashed`, which must be well formed.
+
+    An empty password never matches. The call blocks, but lets other threads run.
+    """
     salt, expected = (b64decode(part + "==") for part in hashed.split("$")[-2:])
     if match := _ARGON2.fullmatch(hashed):
         from cryptography.hazmat.primitives.kdf.argon2 import Argon2id

@@ -1,8 +1,8 @@
 """The table of queue settings, and conversions between the forms in which a setting can be given.
 
 A setting can be a field of a StoreQueue, an argument in a client's queue declaration, or an attribute inside the Store.
-Each conversion returns only the settings that were given explicitly, so that those from several sources can be merged.
-`complete` then adds the defaults that depend on other settings.
+The conversions leave out settings that have no value, so that those from several sources can be merged. `complete` then
+adds the defaults that depend on other settings.
 """
 
 from collections.abc import Iterable, Mapping
@@ -30,7 +30,10 @@ MAX_DELAY_MS = 3650 * DAY_MS
 DEFAULT_REDELIVERY_MS = 1000
 DEFAULT_MAX_REDELIVERY_MS = 3_600_000
 TOPIC_EXCHANGE = "amq.topic"
-"""The exchange of messages that name none."""
+"""The name of the built-in topic exchange.
+
+It is the default dead-letter exchange of a queue whose spec sets only a dead-letter routing key.
+"""
 
 Settings = dict[str, Any]
 """The values of queue settings, by `QueueSetting.attribute`."""
@@ -57,7 +60,8 @@ class QueueSetting:
     policy: Literal["", "limit", "default"] = ""
     """How a policy's value combines with the queue's own value for this setting.
 
-    With `limit`, the lower one applies. With `default`, the queue's own applies. It is empty if policies cannot set it.
+    With `limit`, the lower one applies. With `default`, the queue's own applies, except for the overflow behavior of a
+    quorum queue. It is empty if policies cannot set it.
     """
     needs_upgraded_pods: bool = False
     """Whether the setting is refused while a replica runs a release before 0.6.0.
@@ -300,7 +304,8 @@ def describe_older_pods(pods: Iterable[str]) -> str:
 def complete(stated: Settings) -> Settings:
     """Return queue settings with the defaults added that depend on other settings.
 
-    Two queues that behave the same then have equal settings.
+    Without a dead-letter exchange, the dead-letter routing key is removed, and the overflow behavior
+    `reject-publish-dead-letter` becomes `reject-publish`.
     """
     settings = dict(stated)
     if settings.get("dead_letter_exchange") is None:

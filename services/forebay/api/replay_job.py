@@ -12,7 +12,8 @@ ONCE_PREFIX = "once:"
 def lasting_run_id(compaction: Compaction) -> str:
     """Return a replay's run ID, which stays the same for as long as the replay would do the same work.
 
-    It depends only on the Compaction's name, the options that select the messages, and their destination.
+    It depends only on the Compaction's name, namespace and target, the options that select the messages, and their
+    destination.
     """
     metadata, replay = compaction.metadata, compaction.spec.replay
     assert replay is not None  # noqa: S101 guaranteed by validation

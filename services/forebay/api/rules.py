@@ -25,7 +25,7 @@ class Rule(Protocol):
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
 
 
 class Transition(Protocol):
@@ -33,7 +33,7 @@ class Transition(Protocol):
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
 
     @property
     def problem(self) -> Problem:
@@ -48,7 +48,7 @@ class ExactlyOne:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"Exactly one of {join_names(self.fields, 'and')} must be set."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -77,7 +77,7 @@ class AtLeastOne:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"At least one of {join_names(self.fields, 'and')} must be set."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -99,7 +99,7 @@ class AtMostOne:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"At most one of {join_names(self.fields, 'and')} may be set."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -122,7 +122,7 @@ class NotAbove:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.low}` must not exceed `{self.high}`."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -146,7 +146,7 @@ class NotAboveReplicas:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` must not exceed `{self.mirrors}` + 1."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -171,7 +171,7 @@ class NotEqual:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         condition = f" if {join_names(self.when, 'or')} is set" if self.when else ""
         return f"`{self.field}` must differ from `{self.other}`{condition}."
 
@@ -196,7 +196,7 @@ class HasPositivePattern:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` must contain at least one pattern without a `!` or `@` prefix."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -220,7 +220,7 @@ class Distinct:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         items = f"two items with the same `{self.key}`" if self.key else "duplicates"
         return f"`{self.field}` must not contain {items}."
 
@@ -234,7 +234,7 @@ class Distinct:
 
 @dataclass(frozen=True)
 class DeterminedBy:
-    """A validation rule that the field `field` must have a given value when the field `other` has another."""
+    """A validation rule that certain values of the field `other` each require a specific value of the field `field`."""
 
     field: str
     other: str
@@ -243,7 +243,7 @@ class DeterminedBy:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         cases = ", ".join(f"`{required}` for `{value}`" for value, required in self.pairs)
         return f"`{self.field}` is determined by `{self.other}`: {cases}."
 
@@ -268,7 +268,7 @@ class AllowedWhen:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` is only allowed when `{self.other}` is {join_names(self.values, 'or')}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -296,7 +296,7 @@ class ConflictsWith:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` {self._restriction}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -326,7 +326,7 @@ class RequiredWhen:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` is required when `{self.other}` is {join_names(self.values, 'or')}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -354,7 +354,7 @@ class MatchesUnless:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"Unless `{self.other}` is set, `{self.field}` must be {self.expected}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -381,11 +381,11 @@ class RequiresFlag:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` requires `{self.other}`."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """Yield an error if only the first flag is true."""
+        """Yield an error if the flag `field` is true but the flag `other` is not."""
         if get_field(value, self.field) and not get_field(value, self.other):
             yield self.problem
 
@@ -407,7 +407,7 @@ class RequiresDefault:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` requires `{self.other}` to be `{self.default}`, because {self.reason}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -431,7 +431,7 @@ class Immutable:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` is immutable because {self.reason}."
 
     @property
@@ -450,7 +450,7 @@ class SetOnce:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` can be added later, but not changed or removed, because {self.reason}."
 
     @property
@@ -470,7 +470,7 @@ class FixedPresence:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` cannot be added or removed because {self.reason}."
 
     @property
@@ -490,7 +490,7 @@ class StaysPositive:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"`{self.field}` cannot be reduced to 0 because {self.reason}."
 
     @property
@@ -501,9 +501,9 @@ class StaysPositive:
 
 @dataclass(frozen=True)
 class ClusterRule:
-    """A validation rule for settings with which a resource's pods could not run.
+    """A validation rule that is written directly as a CEL expression.
 
-    Only Kubernetes enforces it, through the CRD.
+    Only Kubernetes evaluates it, through the CRD.
     """
 
     expression: str
@@ -513,7 +513,7 @@ class ClusterRule:
 
     @property
     def text(self) -> str:
-        """The sentence that describes this validation rule in the resource reference."""
+        """The sentence that describes this validation rule in the generated API documentation."""
         return f"in a cluster, `{self.field}` {self.message}."
 
     @property

@@ -10,7 +10,10 @@ _AMBIGUOUS = re.compile(r"(?i)(?:[yn]|[-+]?(?:0[box][0-9a-f_]+|[0-9_]*+\.?[0-9_]
 
 
 class _Dumper(yaml.SafeDumper):
-    """Also quotes strings that PyYAML would leave plain but kubectl reads as numbers or booleans: 089, 1e3, y."""
+    """A YAML dumper that also quotes strings which kubectl would read as numbers or booleans.
+
+    Examples are `089`, `1e3` and `y`, which PyYAML would write without quotes.
+    """
 
 
 def _represent_text(dumper: _Dumper, text: str) -> yaml.ScalarNode:

@@ -131,7 +131,7 @@ class Choice(SettingValue):
         return self.by_field[value]
 
     def to_field(self, value: object) -> object:
-        """Convert the Store's internal value to that of a manifest's field. Return None to omit the field."""
+        """Convert the Store's internal value to that of a manifest's field."""
         return next(field for field, own in self.by_field.items() if own == value)
 
 
@@ -164,7 +164,7 @@ class Milliseconds(Count):
         return value // _MILLISECOND
 
     def to_field(self, value: int) -> str | None:
-        """Convert the Store's internal value to that of a manifest's field. Return None to omit the field."""
+        """Format a number of milliseconds as a duration for a manifest's field, such as `1m30s`."""
         return format_duration(value * _MILLISECOND)
 
 
@@ -212,7 +212,7 @@ class ByteLimit(Limit):
         return f"bytes, from {self.low} to {format_size(self.high)}; more means no limit"
 
     def to_field(self, value: int) -> str:
-        """Convert the Store's internal value to that of a manifest's field. Return None to omit the field."""
+        """Format a number of bytes as a size for a manifest's field, such as `16MiB`."""
         return format_size(value)
 
 

@@ -17,7 +17,10 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 Child = StoreQueue | StoreExchange | StoreUser | StorePolicy
 TEAM_SUFFIX = ".forebay-team"
-"""The suffix that the operator adds to the name of a Store's resource that comes from another namespace."""
+"""Suffix that marks a resource, such as a StoreQueue, as coming from another namespace than its Store.
+
+The operator adds it to the resource's name.
+"""
 NAME_FIELDS = {
     "StoreQueue": "queueName",
     "StoreExchange": "exchangeName",
@@ -29,7 +32,8 @@ NAME_FIELDS = {
 def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str], list[Violation]]:
     """Return the errors for duplicate queue, exchange and user names, and for unknown virtual hosts.
 
-    They are keyed by the kind, namespace and name of the resource that has the error.
+    A reference to a Store in another namespace is also an error. The errors are keyed by the kind, namespace and name
+    of the resource that has them.
     """
     hosts = {
         resource.identity: {DEFAULT_HOST, *(host.name for host in resource.spec.virtual_hosts)}

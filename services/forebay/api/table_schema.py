@@ -21,7 +21,7 @@ MESSAGE_COLUMNS = (
     "incarnation",
     "body_error",
 )
-"""Names of the built-in columns of every archive table. A user's schema cannot reuse them."""
+"""Names that are reserved for built-in columns of archive tables. A user's schema cannot reuse them."""
 MAX_SCHEMA_LENGTH = 16_384
 MAX_DEPTH = 16
 MIN_MESSAGE_DEPTH, MAX_MESSAGE_DEPTH = 4, MAX_DEPTH // 2
@@ -50,7 +50,7 @@ _SQL_TOKEN = re.compile(r"""[rR]'[^']*'|[rR]"[^"]*"|'(?:\\.|[^'\\])*'|"(?:\\.|[^
 
 @dataclass(frozen=True)
 class ColumnType:
-    """A SQL type. Its string is the canonical definition."""
+    """The SQL type of a column in an archive table. `str()` returns the type in canonical schema syntax."""
 
     name: str
     """The name of the type in upper case, e.g. `BIGINT` or `ARRAY`."""
@@ -79,7 +79,7 @@ class ColumnType:
 
 @dataclass(frozen=True)
 class Column:
-    """A typed column. Its string is the canonical definition."""
+    """A column in the schema of an archive table. `str()` returns its definition in canonical schema syntax."""
 
     name: str
     type: ColumnType
@@ -91,7 +91,7 @@ class Column:
     expression: str = ""
     """The Spark SQL expression that computes this column, or empty if the column is read from the message body."""
     hidden: bool = False
-    """Whether it is only an input of computed columns, and is not stored."""
+    """Whether the column serves only as an input of computed columns, and is not stored in the table."""
 
     @property
     def field(self) -> str:
@@ -122,7 +122,11 @@ def names_in(expression: str) -> set[str]:
 
 
 def parse_schema(text: str, *, max_length: int = MAX_SCHEMA_LENGTH) -> tuple[Column, ...]:
-    """Parse `NAME TYPE [FROM PATH] [HIDDEN]` and `NAME TYPE AS SQL`. Raises `ValueError`, with a remedy."""
+    """Parse the text of a table schema, a comma-separated list of column definitions.
+
+    Each definition is `NAME TYPE [FROM PATH] [HIDDEN]` or `NAME TYPE AS SQL`. Raises `ValueError`, with a remedy in its
+    message, if the schema is invalid.
+    """
     if len(text) > max_length:
         raise ValueError(f"the schema has {len(text)} characters; use at most {max_length}")
     parser = _Parser(text.removeprefix("\ufeff"))
@@ -166,7 +170,10 @@ def check_event_time(columns: Sequence[Column], name: str) -> None:
 
 
 def misfit_percent(rows: int, misfits: float) -> int | None:
-    """Return the percentage of rows that do not fit the table's schema, or None if there are too few rows."""
+    """Return `misfits`, the number of rows that do not fit a table's schema, as a percentage of `rows`.
+
+    The result is None if there are too few rows.
+    """
     return round(100 * misfits / rows) if rows >= MIN_ROWS_FOR_PERCENT else None
 
 
@@ -225,7 +232,8 @@ class _Parser:
     def _expression(self, name: str) -> str:
         """Parse a computed column's SQL expression, which ends at the next comma outside brackets and quotes.
 
-        Only its brackets and quotes are checked here, because only Spark can validate SQL.
+        Only Spark can validate SQL. This method rejects just empty expressions, unbalanced brackets or quotes, comments
+        and semicolons.
         """
         start = end = self._start
         depth = 0

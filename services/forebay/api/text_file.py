@@ -47,7 +47,10 @@ def _checked_text(data: bytes, path: Path | str, max_bytes: int) -> str:
 
 
 def decode_text(data: bytes, errors: str = "strict") -> str:
-    """Decode text, which is UTF-16 if it has that byte order mark, with LF line endings. Raises `UnicodeError`."""
+    """Decode bytes as text, and convert the line endings to LF. Raises `UnicodeError`.
+
+    The encoding is UTF-16 if the data starts with a UTF-16 byte order mark, and otherwise UTF-8.
+    """
     # Windows PowerShell writes UTF-16 when it redirects output to a file.
     text = data.decode("utf-16" if data.startswith(UTF16_MARKS) else "utf-8", errors)
     return text.removeprefix("\ufeff").replace("\r\n", "\n").replace("\r", "\n")

@@ -399,7 +399,7 @@ class PatternMap(ValueType):
     values: SchemaText
     max_entries: int
     reserved: str
-    """A key that is not allowed."""
+    """A key that the map must not contain."""
 
     @property
     def bounds(self) -> str:

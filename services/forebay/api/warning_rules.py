@@ -240,7 +240,7 @@ DEFAULTS = (
         "set it to true, or to false to accept every copy of the service",
     ),
 )
-"""The rules that warn about default settings that can lose messages or stop their flow."""
+"""The rules that warn about settings, mostly defaults, that can lose data or stop the flow of messages."""
 
 EXPOSURES = (
     _exposure(
@@ -273,8 +273,8 @@ EXPOSURES = (
     _anonymous_mqtt(),
     *(rule for kind in SERVICE_KINDS for rule in _custom_certificate(kind)),
 )
-"""The rules that warn about settings that expose a service in a cluster to untrusted clients.
+"""The rules that warn about exposing a service to untrusted clients, and about custom server certificates.
 
-A Router needs no rule, because it always authenticates if it is exposed. An Outfeed needs none, because validation
-rejects one that is exposed and open to everyone.
+A Router needs no exposure rule, because it always authenticates if it is exposed. An Outfeed needs none, because
+validation rejects one that is exposed and open to everyone.
 """

@@ -1,7 +1,7 @@
 """Builds the principal names in the operator's certificates, and defines reserved words such as `@clients`."""
 
 CLIENT_DOMAIN = ".client.forebay"
-"""The suffix of the certificate names that the operator issues to clients."""
+"""The suffix of the certificate names that the operator issues to clients. StoreUsers have a different suffix."""
 KUBECTL = "kubectl"
 """The name of the client that the kubectl plugin uses. Every service has this client without listing it."""
 CLIENTS = "@clients"
@@ -19,7 +19,7 @@ An access list that admits nobody needs a rule with it, because an empty list ad
 
 
 def client_principal(client: str, namespace: str) -> str:
-    """Return the principal in a client's certificate."""
+    """Return the name in a client's certificate, `CLIENT.NAMESPACE.client.forebay`, which access rules match."""
     return f"{client}.{namespace}{CLIENT_DOMAIN}"
 
 

@@ -1,8 +1,8 @@
 """Builds CEL expressions that check and compare field values, for Kubernetes validation rules.
 
 Kubernetes rejects a rule if it cannot estimate a maximum cost for it. It knows no maximum size for the result of
-`string()`, or for the items of a list literal. These expressions therefore use neither, and repeat subexpressions
-instead.
+`string()`, or for the items of a list literal. Where that size would affect the cost, these expressions avoid both, and
+repeat subexpressions instead.
 
 Before 1.34, Kubernetes also assumes that every integer-or-string field is 3 MB long. To keep the cost low, a size is
 converted only once, and the schema's `pattern` checks its format.

@@ -80,7 +80,7 @@ def spec_column(name: str, field: str, description: str) -> Column:
 
 
 def wide(column: Column) -> Column:
-    """Return the column restricted to `-o wide` output."""
+    """Return a copy of a `kubectl get` column that is shown only with `-o wide`."""
     return column | {"priority": 1}
 
 
@@ -328,7 +328,7 @@ def _service_name(kind: type[Resource], spec: type[Model]) -> list[Validation]:
 
 
 def _unreserved_name(kind: type[Resource]) -> list[Validation]:
-    """Return the CRD rule that a Store's queues, exchanges, users and policies are not named with `TEAM_SUFFIX`.
+    """Return the CRD rule that the name of a Store's queue, exchange, user or policy must not end in `TEAM_SUFFIX`.
 
     The Python models do not check this, because the operator itself sends such names to the Store.
     """
@@ -338,7 +338,10 @@ def _unreserved_name(kind: type[Resource]) -> list[Validation]:
 
 
 def _name(kind: type[Resource]) -> Validation:
-    """Return the rule for `metadata.name`, which Kubernetes would otherwise accept up to 253 characters."""
+    """Return the CRD rule that restricts the length and format of `metadata.name`.
+
+    Without it, Kubernetes would accept names of up to 253 characters.
+    """
     name = next(item for item in field_type_at(kind, "metadata.name").metadata if isinstance(item, Text))
     rule = f"self.metadata.name.size() <= {name.max_length} && {cel.matches('self.metadata.name', name.pattern)}"
     return Validation(rule, f"expected {name.expected}, at most {name.max_length} characters", "metadata.name")

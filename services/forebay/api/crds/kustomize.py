@@ -25,7 +25,11 @@ REFERENCES = {
     "priorityClassName": "PriorityClass",
     "storageClassName": "StorageClass",
 }
-"""The kind of object that each reference field names. The keys are suffixes of field paths."""
+"""Maps spec fields that refer to another object by name to the kind of that object.
+
+A key is the end of the field's path, such as `secretRef/name`. `targetRef` is not listed, because it can refer to
+several kinds.
+"""
 
 
 def name_references(definitions: Iterable[dict[str, Any]]) -> dict[str, Any]:

@@ -47,7 +47,8 @@ def field_schema(field: FieldInfo, with_defaults: bool) -> Schema:
 def default(field: FieldInfo) -> Schema:
     """Return `{"default": value}` for a field's CRD schema, or an empty dict if it gets no default there.
 
-    That is the case if the default is None or an empty list, or if the field is marked with `NO_CRD_DEFAULT`.
+    A field gets none if it is required, if its default is None or an empty list, or if it is marked with
+    `NO_CRD_DEFAULT`.
     """
     value = None if field.is_required() else field.get_default(call_default_factory=True)
     if value in (None, ()) or NO_CRD_DEFAULT in field.metadata:

@@ -77,7 +77,10 @@ class Validation(NamedTuple):
 
 
 def value_validations(value: ValueType) -> Iterator[Validation]:
-    """Yield the checks of a value that a schema cannot express, or cannot explain in a helpful message."""
+    """Yield the CEL validation rules for a field of the type `value`.
+
+    They cover the checks that a CRD schema cannot express, or for which it would give an unhelpful error message.
+    """
     if isinstance(value, UnreservedText):
         rule = f"{cel.matches('self', value.pattern)} && !self.startsWith({cel.literal(value.prefix)})"
         yield Validation(rule, f"expected {value.expected}")
@@ -121,7 +124,7 @@ def _bounds_validations(value: ValueType) -> Iterator[Validation]:
 
 
 def model_validations(model: type[Model]) -> Iterator[Validation]:
-    """Yield a model's CEL validation rules: its cross-field rules, and the format checks of its secret fields."""
+    """Yield a model's CEL validation rules: its cross-field and update rules, and format checks of secret fields."""
     for rule in (*model.rules, *model.transitions):
         yield from rule_validations(rule, model)
     # Kubernetes quotes a value that fails its own rule, so secrets are checked by a rule on the enclosing object.

@@ -33,7 +33,8 @@ def with_stated_devices(node: ConduitNode, spec: Any) -> ConduitNode:
 def _stated_rules(authentication: Any, previous: Sequence[DeviceRule]) -> Sequence[DeviceRule]:
     """Return the device rules from the `authentication` section of a new, possibly invalid spec.
 
-    An invalid field of a rule keeps its previous value. The rule's valid fields still take their new values.
+    An invalid field of a rule keeps its previous value, and the rule's valid fields take their new values. An invalid
+    rule is left out if no previous rule has its name.
     """
     stated = authentication.get("devices") if isinstance(authentication, Mapping) else None
     if not isinstance(stated, list):
@@ -119,7 +120,7 @@ def _common_patterns(previous: Sequence[str], stated: Sequence[str]) -> tuple[st
 def _covers(wide: str, narrow: str) -> bool:
     """Return whether the URI pattern `wide` certainly matches every URI that `narrow` matches.
 
-    Only whole path segments are compared, so it can return False although that is the case.
+    Only whole path segments are compared, so the result can be False even if `wide` matches all those URIs.
     """
     outer, inner = wide.split("/"), narrow.split("/")
     if outer[-1] == "**" and len(inner) >= len(outer):

@@ -40,7 +40,10 @@ def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
 
 
 def _common_networks(previous: Sequence[str] | None, stated: Sequence[str]) -> tuple[str, ...]:
-    """Return the IP networks that both lists allow. Where two networks overlap, that is the smaller one."""
+    """Return the IP networks that both lists allow. Where two networks overlap, that is the smaller one.
+
+    A missing or empty `previous` list allows every network.
+    """
     if not previous or tuple(previous) == tuple(stated):
         return tuple(stated)
     networks = {text: parse_network(text) for text in (*previous, *stated)}

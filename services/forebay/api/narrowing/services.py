@@ -45,7 +45,7 @@ def narrowed_service(previous: R, spec: Any) -> R:
 def _narrowed_access(previous: Service, spec: Any) -> tuple[AccessRule, ...] | None:
     """Return access rules that allow only what both the running service and the new `spec` allow.
 
-    Return None if `spec` takes no access away.
+    Return None if the new `spec.access` is unchanged or takes no access away.
     """
     model = type(previous.spec)
     rules = stated_field(model, spec, "access", previous.spec.access)
@@ -96,8 +96,8 @@ def _common_rules(
 ) -> tuple[M, ...]:
     """Return rules that allow only what both lists of rules allow.
 
-    `subject` names the rule attribute with the glob for who is allowed, and `objects` the attribute with the globs for
-    what is allowed. `nobody` is the rule to return if nothing remains.
+    `subject` names the rule attribute that holds a single glob, such as `principal`. `objects` names the attribute that
+    holds a list of globs, such as `methods`. `nobody` is the rule to return if nothing remains.
     """
     if not (previous and stated) or tuple(previous) == (nobody,):
         return tuple(previous or stated)
@@ -125,7 +125,7 @@ def _glob_includes(wide: str, narrow: str) -> bool:
 
 
 def _method_includes(wide: str, narrow: str) -> bool:
-    """Return whether the glob `wide` matches every gRPC method that the glob `narrow` matches.
+    """Return whether the glob `wide` certainly matches every gRPC method that the glob `narrow` matches.
 
     A method's short names, `Service/Method` and `Method`, count as matches too.
     """

@@ -10,7 +10,7 @@ from forebay.api.pods.private_ca import merging_container, trusting
 from forebay.api.v1alpha1.workload import CA_KEY, CaSource, PodOptions, PodSecurityContext
 
 USER = 10001
-"""The user and group of the images."""
+"""The user ID and group ID under which Forebay's container images run."""
 DEFAULT_IDENTITY = PodSecurityContext(run_as_user=USER, run_as_group=USER, fs_group=USER)
 SPREAD = "topologySpreadConstraints"
 PLACEMENT = ("nodeSelector", "tolerations", "affinity", "priorityClassName", SPREAD)

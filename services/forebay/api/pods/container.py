@@ -82,7 +82,7 @@ def secret_volume(
 
 
 def merged_secrets_volume(name: str, path: str, secrets: Iterable[str]) -> Volume:
-    """Describe one volume with the keys of several Secrets, which need not exist."""
+    """Describe a projected volume that mounts the keys of several Secrets in one directory. Each Secret is optional."""
     sources = [{"secret": {"name": secret, "optional": True}} for secret in secrets]
     return Volume(name, path, {"projected": {"sources": sources, "defaultMode": SECRET_MODE}}, read_only=True)
 

@@ -7,7 +7,7 @@ Body: TypeAlias = dict[str, Any]
 
 
 def non_empty(**fields: Any) -> Body:
-    """Return the keyword arguments as a dict, without the empty ones.
+    """Return the keyword arguments as a dict, without those that are empty, None, zero or false.
 
     Kubernetes then applies its own defaults to the omitted fields.
     """

@@ -31,9 +31,9 @@ def merging_container(main: ContainerSpec, sources: Sequence[CaSource]) -> Conta
 
 
 def trusting(container: ContainerSpec, options: PodOptions) -> ContainerSpec:
-    """Return a container that trusts the CA bundle which the init container has written.
+    """Return a copy of a container that trusts the CA bundle which the pod's init container writes.
 
-    Python, Arrow, obstore and deltalake all find it through `SSL_CERT_FILE`, and Java through its options.
+    Python, Arrow, obstore and deltalake find the bundle through `SSL_CERT_FILE`, and Java through a JVM option.
     """
     variables = {**container.variables, "SSL_CERT_FILE": f"{BUNDLES.path}/{trust_store.PEM_FILE}"}
     if container.runs_java:

@@ -1,4 +1,7 @@
-"""Writes the system's CAs and private ones to a directory, as PEM and for Java. Arguments: DIRECTORY FILE..."""
+"""A script that merges the system's CA certificates with private ones, as a PEM file and a Java trust store.
+
+Its arguments are the output directory, followed by the files with the private CAs.
+"""
 
 # Pods get this file as text, so that it works with any release's image. It must import nothing of Forebay.
 import re

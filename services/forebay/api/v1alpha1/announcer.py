@@ -226,7 +226,7 @@ class Forwarding(Model):
     scale_threshold: Annotated[int, Integer(1, 100, "%")] = 60
     """Queue utilization at which workers are added, one per second. Extra workers are removed below 40%."""
     rate_limit_threshold: Annotated[int, Integer(1, 100, "%")] = 80
-    """Queue utilization at which clients' first announces are rate limited."""
+    """Fill level of the forwarding queue at which clients' first announces are rate limited."""
     rate_limit_per_second: Annotated[float, Number(0.1, 100_000, "")] = 100.0
     """Number of clients' first announces that are accepted per second while rate limiting is active.
 
@@ -235,7 +235,10 @@ class Forwarding(Model):
     rate_limit_burst: Annotated[int, Integer(1, 1_000_000, "announces")] = 200
     """Burst size of the rate limit on clients' first announces: the number that can be accepted at once."""
     throttle_threshold: Annotated[int, Integer(1, 100, "%")] = 60
-    """Queue utilization at which each announce is sent to at most `throttleTop` forwarders."""
+    """Fill level of the forwarding queue at which throttling starts.
+
+    Each announce is then sent to at most `throttleTop` upstream trackers.
+    """
     throttle_top: Annotated[int, Integer(0, 10_000, "forwarders")] = 20
     """Number of randomly chosen forwarders that receive an announce while throttling is active. 0 disables
     throttling.
@@ -245,7 +248,7 @@ class Forwarding(Model):
     retry_period: Annotated[timedelta, Duration("1m", "24h")] = timedelta(minutes=5)
     """Time after which a client should try again if its first announce is refused. It is sent in whole minutes."""
     suspension: Annotated[timedelta, Duration("1s", "24h")] = timedelta(minutes=5)
-    """Longest time between attempts to reach a failing upstream tracker.
+    """Longest time between attempts to reach a failing upstream tracker, unless the tracker asks for a longer wait.
 
     A tracker is also suspended for this long if it answers HTTP 429 without a retry time.
     """
@@ -261,7 +264,8 @@ class Forwarding(Model):
     """Action when the queue of announces to forward is full.
 
     With `drop`, a client's first announce is refused with a retry time, and its later announces are not forwarded. With
-    `spill`, the announces wait in the Spill, in order.
+    `spill`, the announces wait in the Spill, in order. While the Spill is full or unavailable, `spill` acts like
+    `drop`.
     """
 
 

@@ -46,7 +46,10 @@ RunName = Annotated[
         max_length=40,
     ),
 ]
-"""Prefix of run names: an RFC 1035 label, short enough for a suffix."""
+"""The name of a Compaction: an RFC 1035 label of at most 40 characters.
+
+The limit leaves room for the suffix that is added to name each run.
+"""
 
 
 def _field(value: str) -> str:
@@ -123,7 +126,7 @@ class Job(StrEnum):
     """The Spark job to run."""
 
     COMPACT_SPILL = "compact-spill"
-    """Pack the backlogs of all services of a Spill."""
+    """Compress the backlogs that services keep in a Spill (Redis server)."""
     COMPACT_OUTCOMES = "compact-outcomes"
     """Convert an Outfeed's outcome log to Parquet."""
     FEED_REPORT = "feed-report"
@@ -200,11 +203,11 @@ class Threshold(Model):
     """Amount of waiting data at which a run starts.
 
     For `archive`, it is the size of the ready messages in one queue. For `compact-spill`, it is the size of one
-    backlog's entries that are not packed (compressed) yet. An Outfeed's entries have about 70 bytes each. While its
-    backlog exceeds `limits`, the packed entries count too.
+    backlog's uncompressed entries. An Outfeed's entries have about 70 bytes each. While an Outfeed's backlog exceeds
+    `limits`, its compressed entries count too.
 
-    Whatever the size, `compact-spill` also runs when the Spill is three quarters full and a tenth of its memory can be
-    packed. Such a run does not apply `limits`.
+    Whatever the size, `compact-spill` also runs when the Spill is three quarters full and a tenth of its memory holds
+    compressible data. Such a run does not apply `limits`.
     """
     messages: Annotated[int, Integer(1, 1_000_000_000, "messages")] | None = None
     """Number of ready messages in one queue at which a run starts. Only for `archive`."""
@@ -285,11 +288,10 @@ class ArchiveOptions(Model):
     file_size: Annotated[int, Size("1MB", "10GB")] | None = None
     """Size up to which small Parquet files are merged. Default: 128MiB."""
     allow_data_loss: Flag = False
-    """Whether a run succeeds although it finds a new gap, which is a range of messages that the archive lacks.
+    """Whether a run succeeds even if it finds a new gap: a range of messages missing from the archive.
 
-    The job then also continues with a queue that was restored or created again.
-
-    Gaps are recorded and reported either way.
+    If true, the job also keeps archiving a queue that was restored or recreated. Gaps are recorded and reported either
+    way.
     """
     clear_gaps_until: Moment | None = None
     """Time up to which recorded gaps are cleared, so that they are no longer reported.
@@ -330,7 +332,10 @@ class ArchiveOptions(Model):
     A row with a later event time is partitioned by the receive time instead. Default: the table's setting, or 1d.
     """
     drop_bodies: Flag | None = None
-    """Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed."""
+    """Whether to omit a message's raw body from the table if it was parsed with `bodySchema` without errors.
+
+    Such messages cannot be replayed.
+    """
     retention: Annotated[timedelta, Duration("1h", "365d")] | None = None
     """Time for which replaced files are kept for readers of older snapshots. Default: the table's setting, or 7d."""
     interval: Annotated[timedelta, Duration("1s", "10m")] | None = None
@@ -395,7 +400,7 @@ class BackfillOptions(Model):
     By default, the stored value is kept.
     """
     revert: Flag | None = None
-    """Whether the backfill may restore an older definition of a column, which the table's schema has since replaced."""
+    """Whether the backfill may change a column back to a definition from an earlier version of the schema."""
     queues: Annotated[Items[QueueReference], Field(max_length=MAX_QUEUES)] = ()
     """Queues that the rows were archived from. All if omitted."""
     from_date: Day | None = None
@@ -473,7 +478,10 @@ class SparkDriver(Model):
     core_limit: CoreRequest | None = None
     """CPU limit of the driver pod, at least `coreRequest`. Default: none."""
     memory: Annotated[int, Size("512MiB", "1TiB"), NO_CRD_DEFAULT] = GIBIBYTE
-    """Java heap size of the driver. Default: 1GiB, or 512MiB in the SparkApplication of a small archive.
+    """Java heap size of the driver. Default: 1GiB.
+
+    In a SparkApplication that archives a single Store, the default is 512MiB if `cores` is 1 and the Store's message
+    size limit is at most 16MiB.
 
     The pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB and 1 GiB, depending on
     the job.
@@ -494,7 +502,10 @@ class SparkExecutor(Model):
     core_limit: CoreRequest | None = None
     """CPU limit of each executor pod, at least `coreRequest`. Default: none."""
     memory: Annotated[int, Size("512MiB", "1TiB"), NO_CRD_DEFAULT] = GIBIBYTE
-    """Java heap size of each executor. Default: 1GiB, or 512MiB in the SparkApplication of a small archive.
+    """Java heap size of each executor. Default: 1GiB.
+
+    In a SparkApplication that archives a single Store, the default is 512MiB if `cores` is 1 and the Store's message
+    size limit is at most 16MiB.
 
     The pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB and 1 GiB, depending on
     the job.
@@ -618,10 +629,10 @@ class CompactionSpec(Model):
     limits: SpillLimits | None = None
     """Age and size limits for the backlogs of Outfeeds. Only for `compact-spill`. If omitted, no article is lost."""
     keep_message_ids: Flag | None = None
-    """Whether an Outfeed's packed backlogs keep the message IDs. Only for `compact-spill`.
+    """Whether an Outfeed's backlogs keep their message IDs when they are compressed. Only for `compact-spill`.
 
-    The Outfeed does not need them. Set it if a program reads the column `message_id` of the Spark data source
-    `forebay.spill`. The backlogs then shrink less.
+    The Outfeed does not need the IDs, and they make the backlogs shrink less. Keep them if a program reads the column
+    `message_id` of the Spark data source `forebay.spill`.
     """
     archive: ArchiveOptions | None = None
     """The queues to archive. Required for `archive`."""
@@ -674,7 +685,7 @@ class CompactionSpec(Model):
 
     @property
     def is_continuous(self) -> bool:
-        """Whether the job keeps running."""
+        """Whether the job is an archive that runs continuously, because `archive.interval` is set."""
         return self.archive is not None and self.archive.interval is not None
 
     @property

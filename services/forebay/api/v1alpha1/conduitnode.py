@@ -98,9 +98,10 @@ class Scouting(Model):
     resolve_interval: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=30)
     """Interval between DNS lookups of the host names in `peers`. All addresses of a name are used."""
     timeout: Annotated[timedelta, Duration("0s", "5m")] = timedelta(seconds=5)
-    """Maximum time after startup for which publishers wait until the node has found its peers and their subscriptions.
+    """Maximum time after startup that publishers wait for the node to find its peers and their subscriptions.
 
-    It applies to the `block` and `spill` policies, if the node has `peers`, other replicas or a multicast group.
+    Only publishers with the congestion policy `block` or `spill` wait, and only if the node has `peers`, other replicas
+    or a multicast group.
     """
 
 
@@ -173,10 +174,10 @@ class Authentication(Model):
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("keys", key="id"), Distinct("devices", key="name"))
 
     keys: Annotated[Items[DatagramKey], Field(min_length=1, max_length=MAX_KEYS)]
-    """Shared keys. Their holders, such as the other pods, may use every URI and peer ID.
+    """Shared keys that authenticate datagrams. A peer that has one may use every URI and peer ID.
 
-    The first signs outgoing datagrams; any is accepted on incoming ones. To rotate keys, append the new key on all
-    nodes, then move it to the front on all nodes, then remove the old key.
+    The node's other pods are such peers. The first key signs outgoing datagrams; any key is accepted on incoming ones.
+    To rotate keys, append the new key on all nodes, then move it to the front on all nodes, then remove the old key.
     """
     tolerance: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=30)
     """Maximum clock skew between two nodes."""
@@ -214,7 +215,7 @@ class CongestionDefault(Model):
 
 
 class SampleDurability(StrEnum):
-    """How long the recent samples of a resource are retained for late subscribers."""
+    """How long the samples recently published to a URI are retained for subscribers that join later."""
 
     VOLATILE = "volatile"
     TRANSIENT = "transient"
@@ -222,7 +223,7 @@ class SampleDurability(StrEnum):
 
 
 class DeclaredResource(Model):
-    """A conduit resource that the node declares at startup."""
+    """A resource (a URI that samples are published to) that the node declares at startup."""
 
     uri: ResourceUri
     """URI of the resource."""
@@ -252,16 +253,22 @@ class ConduitLimits(Model):
     peers: Annotated[int, Integer(1, 4096, "peers")] = 256
     """Maximum number of concurrent peers. Further peers are refused."""
     conduits: Annotated[int, Integer(1, 255, "conduits")] = 16
-    """Maximum number of conduits received from each peer. Traffic on other conduits is ignored."""
+    """Maximum number of conduits (ordered streams of samples) that the node receives from each peer.
+
+    Traffic on further conduits is ignored.
+    """
     declarations: Annotated[int, Integer(16, 1_000_000, "declarations")] = 16_384
     """Maximum number of declarations stored per peer. Further declarations are refused."""
     pending_declarations: Annotated[int, Integer(1, 100_000, "declarations")] = 1024
     """Maximum number of declarations, such as subscriptions, that a peer may send in one transaction.
 
-    Any beyond this number are refused.
+    A larger transaction is refused as a whole.
     """
     resources: Annotated[int, Integer(1, 1_000_000, "resources")] = 10_000
-    """Maximum number of resources and selections that gRPC clients can declare."""
+    """Maximum number of resources (URIs) and selections (URI patterns) that gRPC clients can declare.
+
+    Their bindings, liveliness tokens and query handlers count too.
+    """
     publishers: Annotated[int, Integer(1, 1_000_000, "publishers")] = 10_000
     """Maximum number of publishers that gRPC clients can declare."""
     subscribers: Annotated[int, Integer(1, 1_000_000, "subscribers")] = 10_000
@@ -274,8 +281,8 @@ class ConduitLimits(Model):
     """Maximum number of samples queued for one gRPC subscriber.
 
     Beyond it the subscriber's `slow` option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the
-    oldest samples, and `SLOW_HOLD` applies backpressure to the senders. With the default value, a `SLOW_END` queue
-    that is being read also has room for a burst.
+    oldest samples, and `SLOW_HOLD` applies backpressure to the senders. If this limit has its default value, a
+    `SLOW_END` subscriber that keeps reading may exceed it during a burst.
     """
     queued_size: Annotated[int, Size("1KB", "16GiB")] = 64 * MEBIBYTE
     """Maximum total size of the samples queued for one gRPC subscriber.
@@ -299,7 +306,10 @@ class ConduitLimits(Model):
     durable_subscriptions: Annotated[int, Integer(1, 512, "subscriptions")] = 64
     """Maximum number of durable subscriptions on each pod."""
     aside: Annotated[int, Size("64KiB", "4GiB")] = 16 * MEBIBYTE
-    """Maximum memory per publisher for samples that wait to be written to the Spill, or for room in the send window."""
+    """Maximum memory per publisher for samples that wait to be written to the Spill, or for room in the send window.
+
+    It applies to publishers with the congestion policy `spill`.
+    """
     socket_buffer: Annotated[int, Size("64KiB", "256MiB")] = 4 * MEBIBYTE
     """Requested size of the socket receive buffer. The operating system may grant less."""
 
@@ -365,9 +375,10 @@ class ConduitNodeSpec(ServiceSpec):
     not their own.
     """
     resume_period: Annotated[timedelta, Duration("0s", "24h")] = timedelta(seconds=60)
-    """Time after a lease has expired for which a session with another Forebay node can resume without loss.
+    """Time for which a session with another Forebay node can resume without loss after it has timed out.
 
-    Meanwhile, its unacknowledged samples are kept and publishers get backpressure. `0s` ends the session at once.
+    A session times out when the peer's lease expires. During this period, unacknowledged samples are kept and
+    publishers get backpressure. `0s` ends the session at once.
     """
     opening: SessionOpening = SessionOpening()
     """Retry settings for opening a session with a peer."""
@@ -378,10 +389,10 @@ class ConduitNodeSpec(ServiceSpec):
     do not also use `long` are refused.
     """
     conduits: Annotated[Items[Conduit], Field(min_length=1, max_length=MAX_CONDUITS)] = (Conduit(), Conduit())
-    """Conduits that send to all peers, numbered from 0.
+    """Settings of the conduits (ordered streams of samples) that send to all peers, numbered from 0.
 
     Each publisher selects one. Each conduit has its own send window, so congestion on one does not block another. All
-    nodes should have the same number. Defaults to two.
+    nodes should have the same number of conduits. Defaults to two.
     """
     unicast: UnicastConduit = UnicastConduit()
     """Settings of the unicast conduit to each peer."""
@@ -397,12 +408,13 @@ class ConduitNodeSpec(ServiceSpec):
     congestion: CongestionDefault = CongestionDefault()
     """Congestion handling for publishers that do not specify their own."""
     spill_ref: Reference | None = None
-    """Spill that stores durable subscriptions, persistent resources and the samples of publishers that spill.
+    """Spill (Redis server) that stores durable subscriptions and the retained samples of persistent resources.
 
-    If omitted, durable subscriptions and the `spill` policy are refused.
+    It also queues the samples of publishers with the congestion policy `spill`. If omitted, durable subscriptions and
+    that policy are refused.
     """
     resources: Annotated[Items[DeclaredResource], Field(max_length=1000)] = ()
-    """Conduit resources that the node declares at startup."""
+    """Resources (URIs that samples are published to) that the node declares at startup."""
     limits: ConduitLimits = ConduitLimits()
     """Limits on peers, declarations and buffers."""
     offload_replies: Flag = False
@@ -419,7 +431,10 @@ class ConduitNodeSpec(ServiceSpec):
     """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
     method except `Apply` and `Plan`, which only the operator can call."""
     clients: Items[ClientName] = ()
-    """Client names. The operator issues a certificate for each and stores it in a Secret."""
+    """Names of the applications that call this service over gRPC.
+
+    The operator issues a client certificate for each name, and stores it in a Secret.
+    """
 
 
 class ConduitNode(Resource):

@@ -25,7 +25,10 @@ class SynchTiming(Model):
     interval: Annotated[timedelta, Duration("1ms", "1m")] = timedelta(milliseconds=10)
     """Time to wait for an acknowledgement before sending a SYNCH message."""
     longest: Annotated[timedelta, Duration("1ms", "5m")] = timedelta(seconds=1)
-    """Maximum interval. The interval doubles while no acknowledgement arrives."""
+    """Maximum interval between SYNCH messages, which request acknowledgements.
+
+    The interval doubles while no acknowledgement arrives.
+    """
 
 
 class Window(Model):
@@ -36,7 +39,7 @@ class Window(Model):
     max_size: Annotated[int, Size("256B", "256MiB")] | None = None
     """Size up to which the send window grows automatically, to use the full bandwidth to another Forebay node.
 
-    If omitted, it is 4 MiB. However, a window whose `size` or `samples` is below the default then does not grow.
+    If omitted, the window grows up to 4 MiB, or not at all if its `size` or `samples` is set below the default.
     """
     samples: Annotated[int, Integer(1, 1_000_000, "samples")] = 1600
     """Maximum number of unacknowledged samples.
@@ -44,9 +47,10 @@ class Window(Model):
     Must be below 8,192 with `numbers: standard`, and in a unicast conduit without `extras.longNumbers`.
     """
     drain_to: Annotated[float, Number(0, 1, "")] = 0.0
-    """Fraction of its size to which a full send window must drain before it accepts samples again.
+    """How far a full send window must drain before it accepts samples again, as a fraction of its size.
 
-    With 0, it must become empty.
+    With 0, it must become empty. For a window that can grow (see `maxSize`), only unsent samples count, and a value
+    below 0.5 is treated as 0.5.
     """
 
 
@@ -68,8 +72,8 @@ class Conduit(Model):
     )
     """Size up to which samples are batched into one datagram. It cannot exceed `packetSize`.
 
-    If omitted, it is 1,200 bytes, which fits through common tunnels, unless `packetSize` is changed, which then
-    applies. Set it to 1472 to make full use of Ethernet with IPv4.
+    The default is 1,200 bytes, which fits through common tunnels. If you change `packetSize`, the default is
+    `packetSize` instead. Set it to 1472 to make full use of Ethernet with IPv4.
     """
     synch: SynchTiming = SynchTiming()
     """Timing of SYNCH messages, which request acknowledgements from peers."""
@@ -139,7 +143,8 @@ class Extras(Model):
     queries: Flag = True
     """Whether queries, pull subscriptions, selections and bindings are supported.
 
-    A selection is a numeric ID for a URI pattern, and a binding is an additional ID.
+    A selection is a numeric ID for a URI pattern. A binding is an additional numeric ID for a URI or pattern that
+    already has one.
     """
     fragments: Fragments = Fragments()
     """Fragmentation of samples larger than a datagram."""

@@ -32,7 +32,10 @@ ServiceName = Annotated[
     str,
     Text(f"^{LABEL}$", "lower-case letters, digits and '-', starting and ending with a letter or digit", max_length=40),
 ]
-"""Prefix of Pod and Service names: an RFC 1123 label, short enough for a suffix."""
+"""The name of a resource that runs pods: an RFC 1123 label of at most 40 characters.
+
+The limit leaves room for the suffixes that are added to name its Pods and Services.
+"""
 
 NamespaceName = Annotated[str, Text(f"^{LABEL}$", "an RFC 1123 label, e.g. default", max_length=63)]
 
@@ -175,9 +178,9 @@ class Resource(Model):
     """Desired state of the resource."""
 
     parents: ClassVar[dict[str, str]] = {}
-    """Kinds of the resources that must exist in the same namespace, by the spec field that refers to them.
+    """Maps each spec field that refers to a resource on which this one depends to that resource's kind.
 
-    The kind is empty if the field specifies it. A nested field is written as `a.b`.
+    The kind is empty if the reference itself states it. A nested field is written as `a.b`.
     """
 
     @model_validator(mode="before")

@@ -65,7 +65,10 @@ class NntpListener(Model):
     max_connections: Annotated[int, Integer(1, 10_000, "connections")] = 200
     """Maximum number of connections of all feeders together."""
     max_connections_per_feeder: Annotated[int, Integer(1, 10_000, "connections")] = 100
-    """Maximum number of connections of one feeder: a user or, before or without a login, an IP address."""
+    """Maximum number of connections from one feeder (a server that sends articles).
+
+    Connections that have logged in are counted by user, and the others by IP address.
+    """
     idle_timeout: Annotated[timedelta, Duration("1s", "1d")] = timedelta(minutes=10)
     """Time without a command after which a connection is closed."""
 
@@ -114,7 +117,7 @@ class OutfeedStorage(VolumeOptions):
     `drop-oldest` drops and counts the oldest articles of all backlogs before intake has to stop.
     """
     detached_retention: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
-    """Retention period for the articles of a Peerfeed that was removed from the configuration.
+    """Time for which the undelivered articles of a Peerfeed are kept after it is removed from the configuration.
 
     Only time during which the service runs is counted.
     """
@@ -126,7 +129,10 @@ class History(Model):
     remember: Annotated[timedelta, Duration("1h", "365d")] = timedelta(days=10)
     """Time for which a message-id is remembered."""
     reject_old: Flag = True
-    """Whether to reject articles dated earlier than the `remember` period, which cannot be checked for duplicates."""
+    """Whether to reject articles whose date is more than `remember` in the past, over a day in the future, or invalid.
+
+    Such articles cannot be checked for duplicates.
+    """
 
 
 class ArticleLimits(Model):

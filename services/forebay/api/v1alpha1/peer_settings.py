@@ -58,7 +58,10 @@ class HashMethod(StrEnum):
 
 
 class HashShare(Model):
-    """A share of articles: those for which `hash(message-id) % modulus + 1` is between `first` and `last`."""
+    """A range of message-id hashes, which selects a share of the articles for a peer.
+
+    An article is selected if `hash(message-id) % modulus + 1` is between `first` and `last`.
+    """
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("first", "last"), NotAbove("last", "modulus"))
 
@@ -159,9 +162,9 @@ class ConnectionScaling(StrEnum):
     QUEUE = "queue"
     """Scale with the utilization of the in-memory queue."""
     BOTH = "both"
-    """Combine the methods `queue` and `rate`.
+    """Use a weighted average of the connection limits that the methods `queue` and `rate` compute.
 
-    The more of the offered articles the peer accepts, the more `queue` counts.
+    The weight of `queue` is the fraction of offered articles that the peer accepts.
     """
 
 
@@ -182,16 +185,19 @@ class Connections(Model):
     """Method of raising the number of connections up to `max`.
 
     `free` adds connections on demand. `rate` adds them only while that increases throughput. `queue` follows the
-    utilization of the in-memory queue. `both` combines `queue` and `rate`: the more of the offered articles the peer
-    accepts, the more `queue` counts.
+    utilization of the in-memory queue. `both` uses a weighted average of `queue` and `rate`, in which the weight of
+    `queue` is the fraction of offered articles that the peer accepts.
     """
     low: Annotated[float, Number(0, 100, "%")] = 20.0
-    """Queue utilization below which the connection limit is lowered by one.
+    """Queue utilization below which the `queue` method lowers its connection limit by one.
 
     Applies if `growth` is `queue` or `both`.
     """
     high: Annotated[float, Number(0, 100, "%")] = 50.0
-    """Queue utilization above which the connection limit is raised by one. Applies if `growth` is `queue` or `both`."""
+    """Queue utilization above which the `queue` method raises its connection limit by one.
+
+    Applies if `growth` is `queue` or `both`.
+    """
     filter: Annotated[float, Number(0, 0.999, "")] = 0.7
     """Smoothing factor for queue utilization: the weight of the previous second's value.
 
@@ -210,9 +216,9 @@ class NoCheck(Model):
     enabled: Flag = True
     """Whether no-CHECK mode may be used."""
     high: Annotated[float, Number(0, 100, "%")] = 95.0
-    """Acceptance rate above which CHECK is skipped."""
+    """Percentage of articles accepted by the peer above which they are sent without a preceding CHECK."""
     low: Annotated[float, Number(0, 100, "%")] = 90.0
-    """Acceptance rate below which CHECK is used again."""
+    """Percentage of articles accepted by the peer below which each is again offered with CHECK first."""
     filter: Annotated[float, Number(1, 10_000, "responses")] = 50.0
     """Approximate number of recent responses over which the acceptance rate is averaged."""
 
@@ -299,9 +305,10 @@ class PeerBacklog(Model):
     stored in the Spill either way.
     """
     first: Flag = False
-    """Whether the backlog is sent before new articles, so that the peer receives all but deferred articles in order.
+    """Whether the backlog is sent before new articles, so that the peer receives articles in order.
 
-    Ordering requires `connections.max: 1`. By default new articles go first, and the backlog uses spare capacity.
+    Ordering requires `connections.max: 1`, and does not cover articles that the peer defers. By default new articles go
+    first, and the backlog uses spare capacity.
     """
     rotate_bytes: Annotated[int, Size("1KB", "1GB")] = 10_000_000
     """Size at which the backlog's current Redis stream is closed and a new one is started.
@@ -322,9 +329,9 @@ class PeerBacklog(Model):
     dropped. No limit if omitted.
     """
     max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
-    """Maximum age of an article that is still sent to the peer.
+    """Maximum age of an article that is still sent to the peer. No limit if omitted.
 
-    The age counts from its arrival, without the configured `delay`. No limit if omitted.
+    The age is the time since the article's arrival, minus the configured `delay`.
     """
 
 
@@ -342,9 +349,12 @@ class Deferral(Model):
     The delay does not grow if the peer also defers other articles.
     """
     longest: Annotated[timedelta, Duration("1s", "1d")] = timedelta(hours=1)
-    """Maximum delay that `factor` can produce."""
+    """Maximum delay before a deferred article is offered again, when `factor` makes the delay grow."""
     max_tries: Annotated[int, Integer(1, 65_535, "attempts")] | None = None
-    """Number of deferrals after which an article is dead-lettered. No limit if omitted."""
+    """Number of attempts after which an article that the peer defers is dead-lettered instead of retried.
+
+    Attempts that ended in an error count too. No limit if omitted.
+    """
     max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
     """Age after which an article is dead-lettered on its next deferral. No limit if omitted."""
 
@@ -353,7 +363,10 @@ class DeadLetter(Model):
     """Retry limit for articles that the peer answers with an error."""
 
     max_tries: Annotated[int, Integer(1, 1000, "attempts")] = 3
-    """Number of error responses after which an article is dead-lettered."""
+    """Number of attempts after which an article that gets an error response is dead-lettered.
+
+    Attempts that the peer deferred count too.
+    """
 
 
 TimeOfDay = Annotated[str, Text(r"^([01][0-9]|2[0-3]):[0-5][0-9]$", "a quoted time of day, e.g. '22:30'", max_length=5)]
@@ -452,7 +465,7 @@ class PeerSettings(Model):
     required_groups: Items[Pattern] = ()
     """A second newsgroup filter, in addition to `groups`.
 
-    An article must match at least one of these patterns. Ignored if empty.
+    At least one of an article's newsgroups must be selected by these patterns. Ignored if empty.
     """
     distributions: Items[Distribution] = ()
     """Distributions to send.
@@ -478,9 +491,10 @@ class PeerSettings(Model):
     No limit if omitted.
     """
     max_spread: Annotated[int, Integer(1, 1_000_000, "")] | None = None
-    """Limit on crossposting: an article's newsgroups plus the square of its followup newsgroups must not exceed it.
+    """Limit on crossposting: the maximum of N + F * F for an article that is sent. No limit if omitted.
 
-    For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup. No limit if omitted.
+    N is the number of the article's newsgroups, and F is the number of its followup newsgroups. For example, 30 allows
+    5 newsgroups without Followup-To, or 29 with followups to one newsgroup.
     """
     min_hops: Annotated[int, Integer(1, 1000, "sites")] | None = None
     """Minimum number of sites in an article's Path header. No limit if omitted."""

@@ -1,4 +1,7 @@
-"""The Router resource: the routers of one domain, which deliver messages between named threads."""
+"""The Router resource: a group of routers (a domain) that deliver messages between named endpoints.
+
+The endpoints are called threads, but are not OS threads.
+"""
 
 from datetime import timedelta
 from typing import Annotated, ClassVar, Literal
@@ -24,7 +27,10 @@ from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 MAX_PEERS = 64
 """Maximum number of routers in one domain, which form a full mesh."""
 MAX_RULES, MAX_NAMES = 200, 20
-"""Maximum rules per access list and names per rule, to stay within the API server's CEL cost budget."""
+"""Maximum number of rules in an access list, and of names in one rule.
+
+The limits keep validation within the API server's CEL cost budget.
+"""
 _PORT = "[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"
 HOST_PORT = rf"^([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|\[[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*\]):({_PORT})$"
 Domain = Annotated[
@@ -49,7 +55,7 @@ DomainGlob = Annotated[str, Text(r"^[a-z0-9.*?\[\]!-]+$", "a domain or glob, e.g
 
 
 class RouterGrpcListener(GrpcListener):
-    """gRPC listener for processes and for links from other routers."""
+    """gRPC listener for client processes and for links from other routers."""
 
     port: Port = 7720
     """Port to listen on."""
@@ -70,7 +76,7 @@ class KeySource(Model):
 
 
 class UdpListener(Model):
-    """UDP socket for incoming and outgoing links."""
+    """UDP socket for links to and from other routers."""
 
     key_from: KeySource
     """Source of the datagram authentication key. All routers linked over UDP must share it."""
@@ -86,7 +92,10 @@ class RouterTcpListener(Model):
     address: BindAddress | None = None
     """Address to listen on. Defaults to that of the gRPC listener."""
     port: Port = 7730
-    """Port to listen on. Processes learn it from the gRPC listener, and connect to it at the same host."""
+    """Port to listen on.
+
+    Client processes ask the gRPC listener for this port, and then connect to it on the same host.
+    """
 
 
 class RouterListeners(Model):
@@ -103,7 +112,7 @@ class RouterListeners(Model):
     tcp: RouterTcpListener | None = None
     """TCP listener for processes, with the same TLS and access rules as gRPC. If omitted, remote processes use gRPC."""
     udp: UdpListener | None = None
-    """UDP socket for incoming and outgoing links. If omitted, UDP links are disabled."""
+    """UDP socket for links to and from other routers. If omitted, UDP links are disabled."""
     health: RouterHealthListener = RouterHealthListener()
     """Plain HTTP listener for health checks and metrics."""
 
@@ -114,9 +123,10 @@ class Heartbeat(Model):
     interval: Annotated[timedelta, Duration("100ms", "1m")] = timedelta(seconds=1)
     """Interval between heartbeats, in both directions. A change also applies to attached processes."""
     missed: Annotated[int, Integer(2, 100, "heartbeats")] = 3
-    """Number of missed heartbeats after which a process is considered crashed, or considers its router lost.
+    """Number of missed heartbeats after which a router or a client process considers the other one lost.
 
-    All domains are notified of a crashed process's threads. The transfer of a large message gets additional time.
+    The router then treats the process as crashed, and tells all domains that its threads (named endpoints) are gone.
+    The transfer of a large message gets additional time.
     """
 
 
@@ -141,10 +151,11 @@ class LinkRetry(Model):
     """Retry settings that determine how long a broken connection between two routers may take to recover."""
 
     attempts: Annotated[int, Integer(1, 100, "attempts")] = 5
-    """Number of intervals that a broken link has to recover before its messages are rerouted.
+    """Number of recovery attempts that a broken link between routers gets before its messages are rerouted.
 
-    If there is no other route, unsent messages are dropped with the notice `skal-drop-no-network`, and unacknowledged
-    ones are reported as `skal-outcome-unknown`. A link that is merely slow is not broken.
+    Each attempt lasts `interval`. If there is no other route, unsent messages are dropped with the notice
+    `skal-drop-no-network`, and unacknowledged ones are reported as `skal-outcome-unknown`. A link that is merely slow
+    is not broken.
     """
     interval: Annotated[timedelta, Duration("10ms", "1m")] = timedelta(milliseconds=500)
     """Duration of one attempt to recover a broken link.
@@ -154,7 +165,7 @@ class LinkRetry(Model):
 
 
 class NameAccess(Model):
-    """A rule that allows a principal to register thread names."""
+    """An access rule that lists the thread (endpoint) names that certain client processes may register."""
 
     principal: Principal
     """Name or glob matched against the DNS and URI subject alternative names of the process's certificate.
@@ -162,7 +173,7 @@ class NameAccess(Model):
     `*` also matches processes without a certificate.
     """
     names: Annotated[Items[ThreadGlob], Field(min_length=1, max_length=MAX_NAMES)]
-    """Allowed thread names or globs, without the domain."""
+    """Names or globs of the threads (message endpoints) that the principal may register, without `@DOMAIN`."""
 
 
 class DomainAccess(Model):
@@ -190,7 +201,11 @@ class RouterSpec(ServiceSpec):
     )
 
     domain: Domain = "local"
-    """Domain name: the part after `@` in thread names. A change requires a restart, which the operator performs."""
+    """Name of the domain, the group of routers that this Router belongs to.
+
+    It is the part after `@` in the names of threads (message endpoints). A change requires a restart, which the
+    operator performs.
+    """
     replicas: Annotated[int, Integer(1, 32, "pods")] = 1
     """Number of router pods in Kubernetes, which form a full mesh.
 
@@ -230,19 +245,22 @@ class RouterSpec(ServiceSpec):
     max_processes: Annotated[int, Integer(1, 100_000, "processes")] = 10_000
     """Maximum number of processes attached to one router. Further processes are asked to attach to another."""
     max_threads: Annotated[int, Integer(1, 10_000_000, "threads")] = 1_000_000
-    """Maximum number of threads in the domain, at about 500 bytes of memory each."""
+    """Maximum number of threads (named message endpoints) in the domain, at about 500 bytes of memory each."""
     retry: LinkRetry = LinkRetry()
-    """How long links within the domain and incoming links may take to recover when they break."""
+    """Time that a broken link between routers has to recover.
+
+    It applies to links within the domain, and to incoming links from other domains.
+    """
     names: Annotated[Items[NameAccess], Field(max_length=MAX_RULES)] = ()
     """Rules that restrict which thread (endpoint) names each principal can register.
 
     If empty, all names are allowed. After a change, registered threads whose names are no longer allowed are ended.
     """
     domains: Annotated[Items[DomainAccess], Field(max_length=MAX_RULES)] = ()
-    """Rules that restrict which routers can link to this one, by domain, including its own.
+    """Rules that restrict which routers can link to this one, according to the domain that they belong to.
 
-    If empty, any router with a valid certificate can link. A change also closes the links that it no longer admits.
-    The Router's own pods need no rule.
+    The rules also apply to routers of this domain, except the Router's own pods. If empty, any router with a valid
+    certificate can link. A change also closes the links that the rules no longer admit.
     """
     access: Access = ()
     """Authorization rules for gRPC calls over TLS. Processes need `Attach`, and other Routers need `Link`.
@@ -258,7 +276,7 @@ class RouterSpec(ServiceSpec):
 
 
 class Router(Resource):
-    """The routers of one domain, which deliver messages between named threads."""
+    """A group of routers (a domain) that deliver messages between named endpoints, which are called threads."""
 
     parents: ClassVar[dict[str, str]] = {"spillRef": "Spill"}
 

@@ -64,14 +64,14 @@ class BackupTarget(Model):
 class BackupRetention(Model):
     """Which backups to keep.
 
-    A backup is deleted only if neither `keepLast` nor `keepFor` keeps it. Deletion happens after a scheduled backup has
-    been verified.
+    A verified backup is deleted only if neither `keepLast` nor `keepFor` keeps it. Deletion happens after a scheduled
+    backup has been verified. Earlier unverified backups are then deleted too.
     """
 
     keep_last: Annotated[int, Integer(1, 10_000, "backups")] = 7
     """Number of most recent backups to keep, however old they are."""
     keep_for: Annotated[timedelta, Duration("1h", "3650d")] | None = None
-    """Minimum time for which each backup is kept, even if there are more than `keepLast` backups."""
+    """Minimum time for which each verified backup is kept, even if there are more than `keepLast` backups."""
 
 
 class ScheduledBackupSpec(Model):
@@ -145,7 +145,10 @@ class LastBackup(Model):
     The backup has every message that was confirmed but not yet delivered at that time.
     """
     name: BackupName | None = None
-    """Its name, for `spec.restoreFrom.backup`. Absent if the pod was deleted before its result was read."""
+    """Name of the backup, for use in `spec.restoreFrom.backup`.
+
+    Absent if the backup's pod was deleted before its result was read.
+    """
     location: BackupLocation | None = None
     """Location of the backup, for use in `spec.restoreFrom.location`. Absent whenever `name` is absent."""
     bytes: Count | None = None

@@ -47,7 +47,7 @@ class StoreSource(Model):
 
     @property
     def target(self) -> str:
-        """A label for the queue, subscription or other target that the shovel uses within the service."""
+        """Description of the source queue for status and error messages, e.g. `queue orders`."""
         return f"queue {self.queue}"
 
     @property
@@ -101,7 +101,7 @@ class ConduitSource(Model):
 
     @property
     def target(self) -> str:
-        """A label for the queue, subscription or other target that the shovel uses within the service."""
+        """Description of the source subscription for status and error messages, e.g. `subscription sensors`."""
         return f"subscription {self.subscription}"
 
     @property
@@ -128,7 +128,7 @@ class RouterSource(Model):
 
     @property
     def target(self) -> str:
-        """A label for the queue, subscription or other target that the shovel uses within the service."""
+        """Description of the Router endpoint that the shovel reads, for status and error messages: `thread NAME`."""
         return f"thread {self.thread}"
 
     @property
@@ -186,7 +186,7 @@ class StoreDestination(Model):
 
     @property
     def target(self) -> str:
-        """A label for the queue, subscription or other target that the shovel uses within the service."""
+        """Description of the destination queue, or routing key and exchange, for status and error messages."""
         if self.queue:
             return f"queue {self.queue}"
         address = f"address {self.address}" if self.address else "each message's address"
@@ -215,22 +215,22 @@ class ConduitDestination(Model):
     name: ServiceName
     """Name of the ConduitNode."""
     uri: ExactUri
-    """URI to publish reliable samples to. The shovel waits while it has no subscriber."""
+    """URI to which the shovel publishes reliable samples. The shovel waits while the URI has no subscriber."""
     durable: bool = False
     """Whether a sample counts as delivered only if a durable subscription stores it.
 
     If false, any subscriber is enough.
     """
     skip_suspended: bool = False
-    """Whether to stop waiting for a suspended peer once another subscription has the samples.
+    """Whether the shovel stops waiting for an unreachable peer once another subscription has the samples.
 
-    A peer is suspended while it is unreachable, but may still resume its session. The node counts the samples that it
-    misses as lost. The shovel still waits for a gateway, which is a node that stores durable subscriptions.
+    This concerns suspended peers, which are unreachable but may still resume their sessions. The samples that such a
+    peer misses are counted as lost. The shovel still waits for a peer that stores durable subscriptions (a gateway).
     """
 
     @property
     def target(self) -> str:
-        """A label for the queue, subscription or other target that the shovel uses within the service."""
+        """Description of the destination URI for status and error messages, e.g. `URI /plant/oven`."""
         return f"URI {self.uri}"
 
     @property
@@ -240,7 +240,10 @@ class ConduitDestination(Model):
 
 
 class RouterDestination(Model):
-    """A thread or group of a Router. The shovel sends as the thread `shovel.NAME`."""
+    """A Router as a shovel's destination. Messages go to one thread (a named endpoint) or a group of threads.
+
+    The sender's name is `shovel.NAME`.
+    """
 
     kind: ClassVar[str] = "Router"
     rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("thread", "group")),)
@@ -260,7 +263,7 @@ class RouterDestination(Model):
 
     @property
     def target(self) -> str:
-        """A label for the queue, subscription or other target that the shovel uses within the service."""
+        """Description of the recipient for status and error messages: `thread NAME` or `group NAME`."""
         return f"thread {self.thread}" if self.thread else f"group {self.group}"
 
     @property
@@ -270,7 +273,7 @@ class RouterDestination(Model):
 
 
 class OutfeedDestination(Model):
-    """An Outfeed. Each message body must be an article with CRLF line endings."""
+    """An Outfeed as a shovel's destination. Each message body must be a news article with CRLF line endings."""
 
     kind: ClassVar[str] = "Outfeed"
 
@@ -279,7 +282,7 @@ class OutfeedDestination(Model):
 
     @property
     def target(self) -> str:
-        """A label for the queue, subscription or other target that the shovel uses within the service."""
+        """Description of what the shovel delivers to an Outfeed, for status messages. It is always `articles`."""
         return "articles"
 
     @property
@@ -303,7 +306,7 @@ class ShovelSource(Model):
     conduit: ConduitSource | None = None
     """A durable subscription of a ConduitNode. The shovel is its only consumer."""
     router: RouterSource | None = None
-    """A thread that the shovel registers with a Router."""
+    """A Router as the source. The shovel registers a thread (a named endpoint), and moves the messages sent to it."""
 
     @property
     def endpoint(self) -> SourceEndpoint:

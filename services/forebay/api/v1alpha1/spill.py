@@ -141,7 +141,8 @@ class SpillSpec(Model):
     purge_pod: PodOptions | None = None
     """Pod settings of the Kubernetes Job that removes a deleted service's keys from Redis.
 
-    Default: the labels, annotations, identity and resources in `managed.pod`, and the chart's values under `service`.
+    If omitted, the Job takes its labels, annotations, identity and resources from `managed.pod`. The Helm chart's
+    values under `service` supply the rest.
     """
     detached_retention: Annotated[timedelta, Duration("0s", "365d")] = timedelta(days=7)
     """Retention period for the keys of a deleted service, after which a Job purges them. Only used in Kubernetes."""

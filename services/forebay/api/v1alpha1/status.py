@@ -55,11 +55,14 @@ class ServiceStatus(Status):
     """Status fields common to all services."""
 
     revision: Count | None = None
-    """Revision of the most recently written service configuration."""
+    """Revision number of the configuration that the operator most recently wrote for the service."""
     version: Annotated[str, PlainText(MAX_VERSION_LENGTH)] | None = None
     """Forebay version of the responding pods. During an upgrade, their versions separated by commas."""
     refused_clients: Items[Annotated[str, PlainText(MAX_CLIENT_NAME)]] | None = None
-    """Clients that are listed in this namespace, but that this service refuses whatever its access rules say."""
+    """Names of the clients whose certificates this service refuses, regardless of its access rules.
+
+    Each is listed in the `clients` of some service in this namespace.
+    """
 
 
 class SpillUser(Model):
@@ -91,7 +94,7 @@ class LargeBacklog(Model):
     name: Annotated[str, PlainText(MAX_BACKLOG_NAME)]
     """Type and name of the receiver whose undelivered messages form the backlog, e.g. `peer east`."""
     memory_bytes: Count
-    """Estimate of the memory that it takes in Redis. Rounded to two significant digits."""
+    """Estimated memory that the backlog uses in Redis, in bytes. Rounded to two significant digits."""
 
 
 class SpillStatus(Status):
@@ -106,7 +109,10 @@ class SpillStatus(Status):
     backlog: Count | None = None
     """Number of articles queued in the Spill, across all services. Rounded to two significant digits."""
     fill: Annotated[int, Integer(0, 100, "%")] | None = None
-    """Used part of the server's memory, in percent. Absent without `maxmemory`, or if no service is connected."""
+    """Percentage of the Redis server's `maxmemory` that is in use.
+
+    Absent if `maxmemory` is not set, or if no service is connected.
+    """
     largest_backlogs: Items[LargeBacklog] = ()
     """The five largest backlogs of the running services, the largest first. Those under 64 KiB are left out."""
 
@@ -134,7 +140,7 @@ MAX_LISTED_READERS = 2000
 
 
 class LimitUsage(Model):
-    """How much of one limit, such as its maximum connections, a virtual host or user currently uses."""
+    """Current usage of one limit of a virtual host or user, such as its maximum number of connections."""
 
     virtual_host: Annotated[str, PlainText(255)] | None = None
     """Name of the virtual host."""
@@ -152,7 +158,7 @@ class BacklogReader(Model):
     """Records which Compaction has exclusive use of a queue, or which Shovel reads a durable subscription."""
 
     source: Annotated[str, PlainText(1024)]
-    """Name of the queue that is read, or `POD/NAME` for a durable subscription."""
+    """Name of the queue that a Compaction reads, or `POD/NAME` of the durable subscription that a Shovel reads."""
     namespace: Name
     """Namespace of the Compaction or Shovel."""
     name: Name
@@ -189,7 +195,10 @@ class EffectiveSetting(Model):
     value: Annotated[str, PlainText(300)]
     """Value of the setting."""
     source: Annotated[str, PlainText(600)]
-    """Where the value comes from: `resource`, `Store default`, `policy NAME` or `operator policy NAME`."""
+    """Where the value comes from, e.g. `resource`, `Store default`, `policy NAME` or `operator policy NAME`.
+
+    It is `claim` if the value applies because the queue is claimed for exclusive use, as by a Compaction.
+    """
 
 
 class StoreQueueStatus(Status):
@@ -239,7 +248,7 @@ class AnnouncerStatus(ServiceStatus):
     forwarders: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "enabled/total, e.g. 2/3", max_length=32)] | None = None
     """Enabled Forwarders and total Forwarders, e.g. 2/3."""
     queued: Count | None = None
-    """Number of forwarding jobs that wait for a worker. Rounded to two significant digits."""
+    """Number of announces that wait to be forwarded to upstream trackers. Rounded to two significant digits."""
     fill: Annotated[int, Integer(0, 100, "%")] | None = None
     """How full the queue of announces to forward is, in percent."""
 
@@ -248,10 +257,10 @@ class ForwarderStatus(Status):
     """Observed state of a Forwarder."""
 
     state: Literal["Enabled", "Suspended", "Disabled", "Paused"] | None = None
-    """State of the forwarder.
+    """State of forwarding to this tracker. Announces are forwarded only in the state `Enabled`.
 
-    Only `Enabled` receives announces. `Suspended` ends after a timeout, `Disabled` when it is enabled through the API
-    or its spec changes, and `Paused` when `spec.pause` is cleared.
+    `Suspended` ends after a timeout. `Disabled` ends when the forwarder is enabled through the API or its spec changes.
+    `Paused` ends when `spec.pause` is cleared.
     """
     answers: Count | None = None
     """Number of responses since the Announcer started. Rounded to two significant digits."""
@@ -263,7 +272,7 @@ class RouterStatus(ServiceStatus):
     """Observed state of a Router."""
 
     threads: Count | None = None
-    """Number of threads in the domain. Rounded to two significant digits."""
+    """Number of threads (named message endpoints) in the Router's domain. Rounded to two significant digits."""
     processes: Count | None = None
     """Number of processes attached to all pods. Rounded to two significant digits."""
     links: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "up/total, e.g. 2/3", max_length=32)] | None = None
@@ -289,7 +298,7 @@ class ConduitNodeStatus(ServiceStatus):
     peers: Count | None = None
     """Number of distinct peers of all pods, excluding this resource's own pods. Rounded to two significant digits."""
     resources: Count | None = None
-    """Number of known conduit resources. Rounded to two significant digits."""
+    """Number of resources (URIs for samples) that the node knows. Rounded to two significant digits."""
     undelivered: Count | None = None
     """Number of samples dropped or timed out since the pods started. Rounded to two significant digits."""
     readers: Annotated[Items[BacklogReader], Field(max_length=MAX_LISTED_READERS)] = ()
@@ -319,9 +328,9 @@ class RunStatus(Model):
     trigger: Literal["Schedule", "Threshold", "Change", "Continuous"]
     """Cause of the run: the schedule, the size threshold, a change of the spec, or `archive.interval`."""
     pack_only: bool | None = None
-    """True if the run was started because the Spill was filling up.
+    """True if the run only compresses backlogs, and does not apply `limits`.
 
-    Such a run only compresses backlogs, and does not apply `limits`.
+    Such a run starts when the Spill or a backlog is filling up, or when a durable subscription reaches the threshold.
     """
     generation: Count
     """The resource's `metadata.generation` at the time that the run was started."""
@@ -346,8 +355,9 @@ class RunStatus(Model):
     figures: Annotated[dict[str, Any], JsonObject()] = Field(default_factory=dict)
     """Statistics reported by the job: entries and bytes read and written, drops by reason, and duration.
 
-    For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the size of all backlogs in Redis.
-    `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog` have the ten largest, by name.
+    For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the total size of the backlogs in Redis before
+    and after the run. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog` map the names of the ten largest
+    backlogs to their sizes.
     """
     failures: Annotated[Items[Failure], Field(max_length=100)] = ()
     """Errors of a partially failed job. The list may be truncated."""
@@ -391,7 +401,10 @@ class ArchiveQueueProgress(Model):
     A gap means that messages or changes are missing from the archive.
     """
     missing_messages: Count | None = None
-    """Number of messages that the archive lacks because of uncleared gaps, as far as they can be counted."""
+    """Number of messages that are known to be missing from the archive.
+
+    It covers the recorded gaps that an administrator has not cleared, as far as their size is known.
+    """
     last_gap: CommitTime | None = None
     """Time at which the most recent gap was found.
 

@@ -43,7 +43,7 @@ from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
 MQTT_LISTENERS = ("mqtt", "mqtts", "ws", "wss")
 USER_LISTENERS = ("amqp", "amqps", *MQTT_LISTENERS, "management")
-"""Names of the Store's optional listeners on which clients log in as a StoreUser."""
+"""Names of the Store's AMQP, MQTT and management listeners, on which clients log in as a StoreUser."""
 
 
 class StoreGrpcListener(GrpcListener):
@@ -54,7 +54,7 @@ class StoreGrpcListener(GrpcListener):
 
 
 class GrpcsListener(Model):
-    """gRPC listener for logins with a password. Its TLS needs no client certificate."""
+    """gRPC listener with TLS for clients that log in with a password. They need no client certificate."""
 
     address: BindAddress | None = None
     """Address to listen on. Defaults to that of `grpc`."""
@@ -86,7 +86,10 @@ class StoreListenerTls(Model):
     require_client_certificate: Flag = False
     """Whether every client needs a trusted certificate, also one that logs in with a password."""
     trust_clients: Flag | None = None
-    """Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default: true."""
+    """Whether client certificates are verified against `ca.crt` in `secretRef`. Default: true.
+
+    If false, `ca.crt` is ignored.
+    """
 
 
 class AmqpsListener(Model):
@@ -126,7 +129,10 @@ class ManagementTls(Model):
     secret_ref: ServerCertificateSecret | None = None
     """Secret with a custom certificate. Default: the certificate of the gRPC server."""
     trust_clients: Flag | None = None
-    """Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default: true."""
+    """Whether client certificates are verified against `ca.crt` in `secretRef`. Default: true.
+
+    If false, `ca.crt` is ignored.
+    """
 
 
 Origin = Annotated[
@@ -194,7 +200,10 @@ class StoreListeners(Model):
     grpc: StoreGrpcListener = StoreGrpcListener()
     """gRPC API listener."""
     grpcs: GrpcsListener | None = None
-    """gRPC listener for logins with a password, with the certificate of `grpc`. Disabled if omitted."""
+    """gRPC listener with TLS for clients that log in with a password. Disabled if omitted.
+
+    It presents the same certificate as the `grpc` listener.
+    """
     health: StoreHealthListener = StoreHealthListener()
     """Plain HTTP listener for health checks and metrics."""
     amqp: AmqpListener | None = None
@@ -320,7 +329,7 @@ class BacklogOverflow(StrEnum):
     """Action when the backlogs of MQTT sessions have used up their space."""
 
     BLOCK_PUBLISHERS = "BlockPublishers"
-    """Make publishers wait if their messages would add to the large backlog of an MQTT session."""
+    """Block the publishers whose messages would go to an MQTT session that already has a large backlog."""
     TRIM_OFFLINE = "TrimOffline"
     """Drop the oldest messages of the offline sessions that have the largest backlogs."""
 
@@ -331,9 +340,13 @@ class MqttSettings(Model):
     anonymous_user: AmqpName | None = None
     """Login name of the StoreUser to use for clients without credentials. If omitted, such clients are refused."""
     anonymous_listeners: Annotated[Items[MqttListenerName], Field(max_length=len(MqttListenerName))] | None = None
-    """Listeners on which `anonymousUser` applies. Default: all."""
+    """MQTT listeners on which clients without credentials are logged in as `anonymousUser`. Default: all."""
     ignore_unknown_logins: Flag = False
-    """Whether an MQTT client is treated as anonymous if the Store has no password for its user name."""
+    """Whether an MQTT client's user name and password are ignored if the Store has no password for that name.
+
+    The client then logs in with its certificate if it has one, and otherwise as `anonymousUser`. This applies only on
+    the `anonymousListeners`.
+    """
     username_as_client_id_listeners: Annotated[Items[MqttListenerName], Field(max_length=len(MqttListenerName))] = ()
     """Listeners on which a client's user name replaces its client ID, so that each login has one session."""
     max_session_expiry: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
@@ -357,7 +370,7 @@ class MqttSettings(Model):
     A message counts once, even if several sessions wait for it. Beyond this size, `backlogOverflow` applies.
     """
     backlog_overflow: BacklogOverflow = BacklogOverflow.BLOCK_PUBLISHERS
-    """Action when the backlogs reach `maxBacklogBytes`, the memory limit, or the end of the disk space.
+    """Action when the backlogs of MQTT sessions reach `maxBacklogBytes`, or memory or disk space runs out.
 
     `TrimOffline` drops the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers` drops
     nothing and makes publishers wait, so abandoned sessions can hold up the messages between connected clients.
@@ -365,7 +378,7 @@ class MqttSettings(Model):
     max_retained_bytes: Annotated[int, Size("1KiB", "1TiB")] = 256 * MEBIBYTE
     """Maximum total size of all retained messages. A message that would exceed it is refused."""
     reconnect_grace_period: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=90)
-    """Time that clients have to return after a restart or failover, before their wills are published.
+    """Time that MQTT clients have to reconnect after a restart or failover, before their wills are published.
 
     A shared subscription also keeps collecting messages for this long after its last member has left.
     """
@@ -385,7 +398,7 @@ class MqttSettings(Model):
 
     @property
     def acknowledges_refused(self) -> bool:
-        """Whether an MQTT client stays connected after it publishes a message that the Store can never accept."""
+        """Whether the Store acknowledges an MQTT message that it can never accept, instead of disconnecting."""
         return self.drop_refused_messages or self.keep_refused_messages
 
 
@@ -435,7 +448,7 @@ class StoreMemory(Model):
     limit: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
     """Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
 
-    The program itself needs 64 MiB. The largest message that the Store accepts is a twelfth of the rest.
+    The program itself needs 64 MiB. The Store accepts no message larger than (`limit` - 64 MiB) / 12.
     """
     high_watermark: Annotated[float, Number(0.1, 0.9, "")] = 0.4
     """Fraction of `limit` that messages may use.
@@ -537,7 +550,8 @@ class StoreSpec(ServiceSpec):
     accept_outdated_replica: ReplicaName | None = None
     """Lets a Store without mirrors start from a volume that used to be a replica, and may therefore lack messages.
 
-    Set it to the value that the `ReplicaOutdated` error shows. That value permits only this particular data.
+    Set it to the value that the `ReplicaOutdated` error shows. That value applies only to the data for which the error
+    was reported.
     """
     access: Access = ()
     """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every

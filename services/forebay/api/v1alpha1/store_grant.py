@@ -35,11 +35,17 @@ class Grant(Model):
     virtual_host: VirtualHostName = DEFAULT_HOST
     """Virtual host to which the granted namespace's queues, exchanges and users are confined."""
     names: NamePatterns = ()
-    """Names of the queues, exchanges and routing keys that the namespace may create and use, e.g. `shop.*`."""
+    """Names of the queues, exchanges and routing keys that the granted namespace may create and use.
+
+    A name can be a pattern, e.g. `shop.*`.
+    """
     read: NamePatterns = ()
-    """Names, in addition to `names`, that the namespace may consume from, purge and bind to."""
+    """Queues, exchanges and routing keys that the granted namespace may read, in addition to those in `names`.
+
+    Reading means consuming, purging and binding.
+    """
     write: NamePatterns = ()
-    """Names, in addition to `names`, that the namespace may publish to, e.g. exchanges or routing keys."""
+    """Exchanges and routing keys beyond those in `names` that the granted namespace may publish to."""
     max_resources: Annotated[int, Integer(1, 5000, "resources")] = 100
     """Maximum number of resources that the namespace may create in this Store.
 
@@ -48,5 +54,8 @@ class Grant(Model):
 
 
 def covers(patterns: Iterable[str], name: str) -> bool:
-    """Return whether one of the patterns matches `name`. If `name` is itself a pattern, all its names must match."""
+    """Return whether one of the patterns matches `name`. A pattern that ends in `*` matches by prefix.
+
+    If `name` is itself a pattern, every name that it stands for must match.
+    """
     return any(name.startswith(pattern[:-1]) if pattern.endswith(ALL) else name == pattern for pattern in patterns)

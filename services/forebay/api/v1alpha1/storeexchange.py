@@ -90,7 +90,10 @@ class StoreExchangeSpec(Model):
     hash_property: HashProperty | None = None
     """Message property that an `x-consistent-hash` exchange hashes instead of the routing key."""
     delayed: Flag = False
-    """Whether the header `x-delay` delays a message by that many milliseconds, as with `x-delayed-message`."""
+    """Whether the exchange delays each message by the number of milliseconds in its `x-delay` header.
+
+    This corresponds to RabbitMQ's exchange type `x-delayed-message`.
+    """
     internal: Flag = False
     """Whether the exchange refuses publishers, and only receives messages from other exchanges."""
     alternate_exchange: AmqpName | None = None
@@ -111,5 +114,5 @@ class StoreExchange(Resource):
 
     @property
     def qualified_name(self) -> str:
-        """Name of the exchange within the whole Store."""
+        """The exchange's name together with its virtual host. This combination is unique within the Store."""
         return qualify(self.spec.virtual_host, self.spec.exchange_name or self.metadata.name)

@@ -63,7 +63,7 @@ class StorePolicySpec(Model):
     store_ref: StoreReference
     """Store to which the policy applies."""
     policy_name: AmqpName | None = None
-    """Name in statuses and in the management API. Default: `metadata.name`."""
+    """Name of the policy, as shown in resource statuses and in the management API. Default: `metadata.name`."""
     virtual_host: VirtualHostName = DEFAULT_HOST
     """Virtual host of the queues and exchanges: `/`, or one of the Store's `virtualHosts`."""
     pattern: Annotated[str, RegularExpression()]
@@ -84,9 +84,9 @@ class StorePolicySpec(Model):
     In a tie, the first by name applies.
     """
     operator: Flag = False
-    """Whether this is an operator policy, as in RabbitMQ.
+    """Whether this is what RabbitMQ calls an operator policy, which sets upper bounds on queue limits.
 
-    An operator policy applies in addition to the ordinary policy, and caps its limits.
+    It applies in addition to the ordinary policy that matches a queue.
     """
     ttl: Annotated[timedelta, Duration("0s", "3650d")] | None = None
     """Time to live of a message in the queue. A change applies only to the messages that arrive afterward."""
@@ -110,14 +110,17 @@ class StorePolicySpec(Model):
     delivery_limit: Annotated[int, Integer(0, 65_535, "deliveries")] | None = None
     """Maximum number of deliveries of a message.
 
-    With 0, the default limit in the Store's `queueDefaults.quorumDeliveryLimit` does not apply.
+    0 turns off the default limit that the Store's `queueDefaults.quorumDeliveryLimit` sets.
     """
     ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
     """Time that a consumer has to acknowledge, requeue or reject its oldest delivery."""
     redelivery: Redelivery | None = None
     """Growing delay before a message is delivered again, after it was requeued or its consumer failed."""
     requeue_delay: Annotated[timedelta, Duration("0s", "3650d")] | None = None
-    """Fixed delay of a message that a consumer requeues. It replaces `redelivery`."""
+    """Fixed delay before a message that a consumer requeues is delivered again.
+
+    For such messages, it replaces the delay in `redelivery`.
+    """
     ordering_key: OrderingKeySource | None = None
     """Source of each message's ordering key: `address` for its routing key, or `header:NAME` for a header."""
     deduplication_window: DeduplicationWindow | None = None

@@ -69,7 +69,11 @@ class DeadLetterStrategy(StrEnum):
     AT_LEAST_ONCE = "AtLeastOnce"
     """A dead letter stays in its original queue until all target queues have accepted it."""
     AT_MOST_ONCE = "AtMostOnce"
-    """The dead letter goes to the available targets at once, and is set aside for an administrator to resend."""
+    """The dead letter goes at once to the target queues that are available.
+
+    If a target is missing or full, the dead letter is moved to a holding queue, from which an administrator can resend
+    it.
+    """
 
 
 class DeadLetterAddress(Model):
@@ -194,7 +198,10 @@ class StoreQueueSpec(Model):
     If omitted, the message is redelivered immediately, unless its consumer asks for a back-off, as Python workers do.
     """
     requeue_delay: Annotated[timedelta, Duration("0s", "3650d")] | None = None
-    """Fixed delay of a message that a consumer requeues. It replaces `redelivery`, and continues across a restart."""
+    """Fixed delay before a message that a consumer requeues is delivered again.
+
+    For such messages, it replaces the delay in `redelivery`. The delay continues across a restart.
+    """
     single_active_consumer: Flag = False
     """Whether one consumer at a time receives all messages, in order. Another takes over when it disconnects."""
     ordering_key: OrderingKeySource | None = None
@@ -225,7 +232,7 @@ class StoreQueue(Resource):
 
     @property
     def qualified_name(self) -> str:
-        """The queue's name together with its virtual host, which is unique within the Store."""
+        """The queue's name together with its virtual host. This combination is unique within the Store."""
         return qualify(self.spec.virtual_host, self.spec.queue_name or self.metadata.name)
 
     @property

@@ -86,10 +86,10 @@ class Permission(Model):
     topics: Annotated[Items[TopicPermission], Field(max_length=MAX_TOPIC_PERMISSIONS)] = ()
     """Restrictions on routing keys. Topic exchanges that are not listed allow every key."""
     mqtt: Annotated[Items[MqttRule], Field(max_length=MAX_MQTT_RULES)] = ()
-    """Permissions as MQTT topic filters.
+    """Access rules that list the MQTT topic filters that the user may use.
 
-    If the list is not empty, the user may write to and read from `amq.topic` with these topics only. The rules apply to
-    every protocol.
+    If there are any rules, the user may write to and read from `amq.topic` with these topics only. The rules apply to
+    every protocol, not only to MQTT.
     """
 
 
@@ -113,7 +113,10 @@ class Devices(Model):
     rules: ClassVar[tuple[Rule, ...]] = (AtLeastOne(("caFrom", "passwordsFrom")),)
 
     passwords_from: Annotated[Items[PasswordFileSource], Field(max_length=64)] | None = None
-    """Password files. Each name in them is a device. A changed line affects only its own device."""
+    """Password files with the devices' logins. Each user name in them is one device.
+
+    Changing a line affects only the device on that line.
+    """
     ca_from: AuthoritySource | None = None
     """Source of the CA that issues the devices' certificates. The common name of a certificate is the device's name.
 
@@ -124,7 +127,10 @@ class Devices(Model):
 
 
 class UserLimits(Model):
-    """Limits of one user, in all virtual hosts together. The devices of a fleet share them."""
+    """Connection and channel limits of one user, across all virtual hosts.
+
+    All MQTT devices that log in as this user share the limits.
+    """
 
     max_connections: Annotated[int, Integer(0, 10_000_000, "connections")] | None = None
     """Maximum number of gRPC, AMQP and MQTT connections together."""
@@ -195,7 +201,7 @@ class StoreUserSpec(Model):
 
     @property
     def has_credentials(self) -> bool:
-        """Whether the spec sets a password, a password hash, a certificate name or `devices`."""
+        """Whether the spec sets `passwordFrom`, `passwordHashFrom`, `certificateName` or `devices`."""
         return any((self.password_from, self.password_hash_from, self.certificate_name, self.devices))
 
 

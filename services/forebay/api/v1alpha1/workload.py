@@ -72,7 +72,10 @@ class ResourceAmounts(Model):
     cpu: Annotated[int, Cpu()] | None = None
     """CPU time."""
     memory: Annotated[int, Size("128MiB", "1TiB")] | None = None
-    """Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`."""
+    """Amount of memory.
+
+    It cannot be set for a resource that has its own memory field, such as a Store's `memory.limit`.
+    """
 
 
 class ContainerResources(Model):
@@ -135,7 +138,8 @@ class CaSource(Model):
 class PodOptions(Model):
     """Settings of a resource's pods, such as labels, scheduling rules and the service account.
 
-    A field that is set replaces the Helm chart's value, even if it is empty.
+    A field that is set replaces the Helm chart's value, even if it is empty. The exception is `resources`, in which
+    each amount is replaced separately.
     """
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("env", "name"),)
@@ -165,7 +169,10 @@ class PodOptions(Model):
     priority_class_name: Name | None = None
     """Name of the pods' PriorityClass."""
     security_context: PodSecurityContext | None = None
-    """Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift requires."""
+    """User and group IDs of the pods, instead of the default 10001.
+
+    With `{}`, the platform assigns the IDs, as OpenShift requires.
+    """
     resources: ContainerResources | None = None
     """Requests and limits. Each amount replaces the chart's default."""
     service_account_name: Name | None = None
