@@ -58,7 +58,10 @@ def padding(size: int) -> bytes:
 
 
 class ArchiveWriter:
-    """Yields an archive in pieces of at most `CHUNK_BYTES`: `begin`, then directories and files, then `end`."""
+    """Generates the bytes of a backup archive, in chunks of at most `CHUNK_BYTES`.
+
+    Iterate over `begin` first, then over `directory` and `file` for each entry, and over `end` last.
+    """
 
     def __init__(self, info: BackupInfo) -> None:
         self._info = info

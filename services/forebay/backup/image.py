@@ -54,7 +54,7 @@ class DirectoryImage:
     """
 
     def __init__(self, directory: Path, excluded: Collection[str] = ()) -> None:
-        """Prepare an image of `directory`.
+        """Prepare a point-in-time view of `directory`.
 
         `excluded` has globs of relative paths to omit, with everything below them.
         """
@@ -82,7 +82,7 @@ class DirectoryImage:
         release_retained(self._directory)
 
     def scan(self) -> dict[str, int | None]:
-        """List the files that existed when the backup began, with their sizes then, sorted by relative path.
+        """List the files in the image with the sizes that they had when the backup began, sorted by relative path.
 
         Directories have the size None. Raises `BackupError`, `OSError`.
         """
@@ -144,7 +144,10 @@ class DirectoryImage:
 
     @contextmanager
     def _observing(self) -> Iterator[None]:
-        """Hold the lock for the block, and turn an `OSError` into a failure of the backup instead of the write."""
+        """Hold this object's lock during the `with` block, and record an `OSError` as a failure of the backup.
+
+        The error is not raised, so that the service's write does not fail.
+        """
         with self._lock:
             try:
                 yield

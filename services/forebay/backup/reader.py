@@ -58,7 +58,10 @@ class ArchiveReader:
                     pass
 
     def extract(self, directory: Path) -> None:
-        """Write and sync the data files into an empty directory. They are verified only once this returns."""
+        """Extract the archive's data files into an empty directory, and sync them to disk.
+
+        Do not trust the files until this method returns, because their checksums are verified last.
+        """
         for member in self._members():
             path = directory / member.name.removeprefix(FILES)
             (path if member.isdir() else path.parent).mkdir(parents=True, exist_ok=True)

@@ -5,7 +5,7 @@ All operations block, and raise `BackupError` or `OSError`. The location holds t
     NAME.tar     the archive of one backup
     NAME.json    the archive's backup.json, written once the archive has been read back; without it, the backup
                  does not count as verified
-    writer       the identity of the only installation that may add backups, if the location is reserved for one
+    writer       the ID of the installation that has reserved the location, if any (see `Reservation`)
 
 Other objects and subdirectories are left alone.
 
@@ -35,18 +35,18 @@ from forebay.runtime.object_storage.transfer import Upload, open_object, part_si
 from forebay.util.bucket_uris import is_azure_or_google
 
 RETRIES = 5
-"""Number of retries of a request to object storage.
+"""Number of retries of a failed request to object storage.
 
-Their delays total well below the time for which a service waits for a stalled backup.
+All retries together must be much shorter than the timeout after which a service aborts a stalled backup.
 """
 MAX_WRITER_BYTES = 128
 
 
 class Reservation(NamedTuple):
-    """Reserves a backup location, so that only one installation of a service writes backups there.
+    """A request to reserve a backup location for one installation of a service.
 
     An installation is identified by its writer ID. The service's name and data cannot identify it, because a restored
-    copy has the same ones.
+    copy has the same ones. Only backups that ask for a reservation check who holds the location.
     """
 
     writer: str
@@ -99,7 +99,8 @@ class BackupRepository:
     def begin(self, info: BackupInfo, reservation: Reservation | None = None) -> Upload:
         """Start uploading a backup archive, and return the upload.
 
-        Raises `LocationError` if the location has backups of other data, or is reserved for another installation.
+        Raises `LocationError` if the location has backups of other data. With a `reservation`, it also does so if
+        another installation holds the location and the reservation does not name it as `previous`.
         """
         service, name = f"{info.kind} {info.namespace}/{info.name}", backup_name(info)
         if not info.origin:

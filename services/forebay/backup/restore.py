@@ -21,7 +21,7 @@ STAGING = ".restore"
 It is beside the target so that a rename can put them in place.
 """
 RESTORED = "restored"
-"""Name of the empty marker file that a restore leaves in the data directory.
+"""Name of the empty marker file that the restore of a Store leaves in the data directory.
 
 At its next start, a Store that finds it gives each queue a new incarnation ID, and deletes the file.
 """
@@ -55,9 +55,10 @@ def _check_empty(target: Path) -> None:
 
 @contextmanager
 def _staging(parent: Path) -> Iterator[Path]:
-    """Provide an empty staging directory, and delete those that a killed restore left.
+    """Yield an empty temporary directory to extract a backup into, and delete it afterward.
 
-    A lock excludes other restores.
+    Temporary directories that a killed restore left are deleted first. Raises `BackupError` if another restore into
+    `parent` is running.
     """
     staging = parent / STAGING
     staging.mkdir(exist_ok=True)

@@ -21,7 +21,7 @@ log = structlog.stdlib.get_logger(__name__)
 STALL_SECONDS = 60.0
 """Timeout for the client to accept one response."""
 STALLED = "the client did not read"
-"""Start of the error message for a backup whose client has read nothing for `STALL_SECONDS`.
+"""Text in the error message for a backup whose client has read nothing for `STALL_SECONDS`.
 
 Clients match this text, since the error has no reason code of its own.
 """
@@ -31,9 +31,10 @@ class BackupServicer(BackupServiceServicer):
     """Serves backups of one data directory."""
 
     def __init__(self, directory: Path, source: Callable[[], BackupSource | None]) -> None:
-        """Serve backups of `directory`.
+        """Create a gRPC servicer that serves backups of `directory`.
 
-        `source` returns None until the data is open, or raises the `ServiceError` to answer with.
+        The callback `source` describes the data to back up. It returns None until the service has opened its data. It
+        may also raise a `ServiceError`, which is sent to the client.
         """
         self._directory = directory
         self._source = source
