@@ -65,7 +65,10 @@ def _exit_after(seconds: float, signal_number: int) -> None:
 
 
 def run_loop(command: Coroutine[Any, Any, None], cleanup_seconds: float | None = None) -> None:
-    """Run a command in a new event loop. Ctrl-C cancels it, and ends the process after `cleanup_seconds` if given."""
+    """Run a command's coroutine in a new event loop, and cancel it on Ctrl-C.
+
+    If `cleanup_seconds` is given, the process exits at most that long after Ctrl-C.
+    """
     uvloop.run(_interruptible(command, cleanup_seconds))
 
 

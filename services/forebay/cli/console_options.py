@@ -12,7 +12,10 @@ ADDRESS_HELP = "Address of the web console. If the port is in use, a free one is
 
 
 def console_address(option: str, text: str, insecure: bool) -> "Address":
-    """Parse the value of an option. Raises `InputError` if it is invalid, or remote without `insecure`."""
+    """Parse `text` as the web console's listen address. `option` names the option in error messages.
+
+    Raises `InputError` if the address is invalid. Without `insecure`, it must also be a loopback address.
+    """
     from forebay.runtime.errors import AddressError
     from forebay.runtime.network.address import parse_address
 

@@ -1,4 +1,4 @@
-"""Options that take a duration. All commands spell one as the manifests do, or as a number of seconds."""
+"""Command-line options that take a duration, written as in a manifest (`1h30m`) or as a number of seconds."""
 
 import math
 from typing import Any

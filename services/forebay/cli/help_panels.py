@@ -9,7 +9,7 @@ from typer.core import TyperGroup
 def in_panels(panels: Mapping[str, Sequence[str]]) -> type[TyperGroup]:
     """Return a Typer group class whose help page lists the commands under headings.
 
-    `panels` maps each heading to its command names, in display order. Commands without a heading come last.
+    `panels` maps each heading to its command names, in display order.
     """
     headings = {name: heading for heading, names in panels.items() for name in names}
 

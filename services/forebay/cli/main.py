@@ -75,7 +75,8 @@ class Application(typer.Typer):
 def _narrowed(application: typer.Typer, words: Sequence[str]) -> typer.Typer:
     """Return a copy of the Typer application with only the command or group that the command line selects.
 
-    This speeds up the start, because Typer builds every registered command on each run.
+    This speeds up the start, because Typer builds every registered command on each run. If the command line selects
+    none, the application is returned unchanged.
     """
     first = words[0] if words else ""
     narrowed = copy(application)

@@ -48,7 +48,7 @@ def as_utf8(chunks: Iterator[bytes], path: Path) -> Iterator[bytes]:
 def _is_undecided(head: bytes) -> bool:
     """Return whether more input is needed to tell if a stream is text with a byte order mark.
 
-    A complete first line is always enough.
+    After a mark, the first line is needed, up to `MAX_HEAD_BYTES`. UTF-16 input must also have an even length.
     """
     if not head.startswith(_MARKS):
         return any(mark.startswith(head) for mark in _MARKS)

@@ -17,7 +17,7 @@ class Output(StrEnum):
 
 
 class ArticleForm(StrEnum):
-    """Whether a file with one article is dot-stuffed and terminated, as in NNTP."""
+    """The format of a file with one article: plain, NNTP wire form (dot-stuffed and terminated), or detected."""
 
     AUTO = "auto"
     PLAIN = "plain"

@@ -24,15 +24,15 @@ class ServiceGroup(NamedTuple):
     kinds: tuple[str, ...]
     """The kinds of service that this group's commands can call, or an empty tuple for all kinds.
 
-    A name without a kind means the service of the first kind if there is one. Otherwise it must be unique among the
-    other kinds.
+    If the user names a service without its kind, a service of the first kind is preferred. If there is none, the name
+    must be unique among the other kinds.
     """
     example: str
     """The service name that the examples in the kubectl plugin's help use for these commands."""
     local_parameters: tuple[str, ...] = ()
-    """Names of the command parameters that are only for running without a service.
+    """Names of the command parameters that the kubectl plugin leaves out.
 
-    The kubectl plugin leaves them out, because it always calls a service in the cluster.
+    They are mainly for running without a service, and the plugin always calls a service in the cluster.
     """
 
 

@@ -17,7 +17,7 @@ def echo_line(text: str) -> None:
 
 
 def echo_json(text: str) -> None:
-    """Print JSON and a line feed. Control characters are escaped in a way that keeps the value."""
+    """Print JSON text and a line feed. Control characters become JSON escapes, so the parsed value is unchanged."""
     if isinstance(getattr(sys.stdout, "buffer", None), RawIOBase):
         _write_all(f"{printable_json(text)}\n".encode(sys.stdout.encoding))
     else:

@@ -87,7 +87,7 @@ def forwarders(
 def queue(
     address: AnnouncerAddressOption = DEFAULT_ANNOUNCER, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
-    """Show the job queue, the workers, and the next ten scheduled jobs."""
+    """Show the queue of announces to forward, its workers, and the next ten scheduled forwarding jobs."""
     from forebay.cli.announcer.views import show_queue
 
     _run(show_queue(address, tls, output))

@@ -116,9 +116,9 @@ def _is_blank(directory: Path) -> bool:
 
 
 def _has_only(directory: Path, allowed: Collection[str], prefix: str = "") -> bool:
-    """Return whether a directory tree contains only `allowed` paths.
+    """Return whether a directory tree contains only `allowed` paths and their `.new` temporary files.
 
-    Unlike `rglob`, this raises an error for an unreadable directory.
+    The directories in `PREALLOCATED` are ignored. Unlike `rglob`, this raises an error for an unreadable directory.
     """
     return all(
         name.removesuffix(".new") in allowed and (not path.is_dir() or _has_only(path, allowed, f"{name}/"))

@@ -60,7 +60,10 @@ def outfeed(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Back up the history and the undelivered articles of all peers, including detached ones."""
+    """Back up an Outfeed: its history of message IDs, and the undelivered articles of all peers.
+
+    The backup includes detached peers, which have left the configuration but whose articles the Outfeed still keeps.
+    """
     _back_up("Outfeed", file, address, tls, output)
 
 

@@ -42,7 +42,7 @@ class BatchFiles:
         self._has_joined = False
 
     def move_into(self, journal: Journal) -> None:
-        """Append the lines of innd's batch files to the channel's journal, and delete the files.
+        """Append the article lines of innd's batch files to the channel's journal, and delete the files.
 
         Raises `OSError`, after which it can be called again.
         """

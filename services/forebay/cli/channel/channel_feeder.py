@@ -50,7 +50,7 @@ class ChannelTarget(NamedTuple):
 class ChannelFeeder:
     """Reads news articles from INN's spool, and offers them to an outfeed in order.
 
-    Each input line names one article. Call `run` only once.
+    Each input line names one article, or is a command such as `!flush`. Call `run` only once.
     """
 
     def __init__(
@@ -63,10 +63,10 @@ class ChannelFeeder:
         follow_sites: bool = False,
         batches: BatchFiles | None = None,
     ) -> None:
-        """Create the feeder.
+        """Create a feeder that offers the articles named in `lines` to an outfeed.
 
-        With `follow_sites`, an article goes to the Peerfeeds of the sites that its input line names, regardless of
-        those Peerfeeds' rules.
+        With `follow_sites`, an article goes to the peers (INN sites) that its input line names, regardless of the
+        filters in their Peerfeeds.
         """
         self.accepted = 0
         self.rejected = 0
@@ -96,7 +96,8 @@ class ChannelFeeder:
     async def run(self, grace: float) -> None:
         """Offer the articles to the outfeed until the input has ended and the outfeed has confirmed them all.
 
-        After the input has ended, stop early if the outfeed does not respond to any article for `grace` seconds.
+        After the input has ended, stop early if there is no progress for `grace` seconds. If the journal file cannot be
+        written, keep waiting instead, until `interrupt` is called.
 
         Raises `IncompleteError` if some input lines are still unconfirmed, or `ServiceError`. The journal file, if
         there is one, keeps the unconfirmed lines.
@@ -120,19 +121,25 @@ class ChannelFeeder:
             )
 
     def interrupt(self) -> None:
-        """Stop reading input, and let `run` return after its grace period, even if the journal cannot be written."""
+        """Stop reading input, and allow `run` to return once it has made no progress for its `grace` time.
+
+        `run` then returns even if the remaining input cannot be saved in the journal file.
+        """
         self._interrupted = True
         self._lines.stop()
 
     def _must_stay(self) -> bool:
-        """Return whether the channel must keep running, because some unconfirmed input is not in its journal yet.
+        """Return whether the channel must keep running, because some unconfirmed input cannot be saved in its journal.
 
-        This happens when the disk is full.
+        This happens when the disk is full. The result is False without a journal, and after `interrupt`.
         """
         return bool(self._journaled and not self._interrupted and not self._journaled.secure(self._unconfirmed()))
 
     async def _makes_progress(self, following: "asyncio.Future[None]", grace: float) -> bool:
-        """Return whether the outfeed responds to an article, or the stream ends, within `grace` seconds."""
+        """Return whether the channel makes progress, or the stream of offers ends, within `grace` seconds.
+
+        Progress is a response from the outfeed, or skipping an article that is missing or unreadable.
+        """
         self._progress.clear()
         progress = asyncio.ensure_future(self._progress.wait())
         done, _ = await asyncio.wait((following, progress), timeout=grace, return_when=asyncio.FIRST_COMPLETED)
@@ -276,7 +283,8 @@ async def run_channel(
 ) -> None:
     """Run `forebay channel`: offer the articles named on standard input to the outfeed.
 
-    It runs until the input ends or SIGTERM arrives. Raises `IncompleteError`.
+    When the input ends or SIGTERM arrives, it waits for the outstanding confirmations. Raises `IncompleteError` if some
+    do not arrive.
     """
     batches = BatchFiles(batch) if batch else None
     async with AsyncExitStack() as stack:

@@ -25,9 +25,9 @@ READ_LINES = 1000
 
 
 class BacklogFile:
-    """Reads one of innfeed's backlog files (`PEER`, `PEER.input` or `PEER.output`) as channel input.
+    """Reads one of innfeed's backlog files, such as `PEER.input` or `innfeed-dropped.*`, as channel input.
 
-    Each returned line names an article and ends with the site that should receive it.
+    Each returned line names an article and ends with the site or sites that should receive it.
     """
 
     def __init__(self, path: Path) -> None:
@@ -37,7 +37,7 @@ class BacklogFile:
         if path.name.startswith(DROPPED):
             self.site = ""
         self.listed_sites: set[str] = set()
-        """The names of the destination sites (news peers) that have appeared so far in this backlog file."""
+        """Names of the destination sites (news peers) in the lines read so far. Only filled if `site` is empty."""
         self.complete = False
         """Whether the file was read to its end."""
         self.ended = asyncio.Event()

@@ -16,9 +16,9 @@ import structlog
 from forebay.cli.blocking_input import in_daemon_thread
 
 COMPACT_BYTES = 8 << 20
-"""Bytes of already read lines above which the journal file is compacted.
+"""Minimum number of bytes that must have been read from the journal file before it is compacted.
 
-Compaction keeps only the lines that the outfeed has not confirmed.
+Compaction keeps only the lines that the outfeed has not confirmed. See `needs_compaction`.
 """
 READ_BYTES = 1 << 16
 WRITE_LINES = 1000
@@ -73,7 +73,7 @@ class Journal:
 
     @property
     def needs_compaction(self) -> bool:
-        """Whether the journal should be rewritten.
+        """Whether enough of the journal file has been read that it should be rewritten to free space.
 
         A rewrite copies the unread lines, so it is only due once it would free at least as many bytes as it copies.
         """

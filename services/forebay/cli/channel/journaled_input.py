@@ -32,8 +32,9 @@ log = structlog.stdlib.get_logger(__name__)
 class JournaledInput:
     """A source of input lines that buffers them on disk.
 
-    Each line is appended to the journal file as it arrives, and `take` reads it back from there. If the file cannot be
-    written, lines are passed to `take` directly, and the input is read only as fast as `take` is called.
+    Each article line is appended to the journal file as it arrives, and `take` reads it back from there. Commands wait
+    in memory. If the file cannot be written, lines are passed to `take` directly, and the input is read only as fast as
+    `take` is called.
     """
 
     def __init__(self, source: LineSource, journal: Journal, batches: BatchFiles | None = None) -> None:
@@ -154,7 +155,10 @@ class JournaledInput:
         return lines
 
     def _write(self) -> bool:
-        """Append the input lines that are still in memory to the journal file. Returns whether that succeeded."""
+        """Append the pending article lines to the journal file, and queue the commands among them in memory.
+
+        Returns False if the file cannot be written, or if `MAX_INSTRUCTIONS` commands are already waiting.
+        """
         if not self._unwritten:
             return True
         if len(self._instructions) >= MAX_INSTRUCTIONS:

@@ -24,7 +24,10 @@ class LineSource(Protocol):
 
 
 class UnendedLine(str):
-    """The last line of an input, if it has no line break. innd may have cut it when it closed the pipe."""
+    """A string that marks the last input line as lacking its line break.
+
+    Such a line may be incomplete, because INN's innd can close the pipe in the middle of a line.
+    """
 
     __slots__ = ()
 
@@ -50,13 +53,16 @@ class ArticleRef:
 
     @property
     def message_id(self) -> bytes:
-        """The message ID on the line (`Wm`), if any."""
+        """The article's message ID as given in the input line, or empty if the line has none.
+
+        INN's innd writes it if the feed has the newsfeeds flag `Wm`.
+        """
         found = next((word for word in self.line.split() if word.startswith("<")), "")
         return found.encode("utf-8", "surrogateescape")
 
     @property
     def is_token(self) -> bool:
-        """Whether `location` is a storage token."""
+        """Whether `location` is an INN storage token (INN's key for an article) rather than a file path."""
         return self.location.startswith("@")
 
 
@@ -74,7 +80,7 @@ def is_instruction(line: str) -> bool:
 
 
 def starts_with_token(line: str) -> bool:
-    """Return whether a line begins with a whole storage token."""
+    """Return whether a line begins with a complete INN storage token, which is INN's key for an article."""
     return bool(_TOKEN.match(line))
 
 

@@ -24,7 +24,7 @@ class StandardInput:
         self._read: deque[bytes] = deque()
         self._rest = b""
         self.ended = asyncio.Event()
-        """An event that is set when standard input is no longer read. `take` can still return buffered lines."""
+        """An event that is set when standard input ends or `stop` is called. `take` can still return buffered lines."""
         self._thread = threading.Thread(target=self._follow, name="standard input", daemon=True)
 
     def start(self) -> None:

@@ -243,11 +243,11 @@ def pub(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Publish samples and print the outcome. Exits with status 1 if any were not accepted or were lost.
+    """Publish samples and print the outcome. Exits with status 1 if any were not accepted or may not have arrived.
 
-    Unless samples were spilled, it waits up to 30 seconds for the subscribers to acknowledge them. Samples without
-    subscribers count as accepted and as unmatched. Samples count as lost if they miss a durable subscription because
-    its node is unreachable.
+    The command waits up to 30 seconds for the subscribers to acknowledge the samples. Without --durable, it does not
+    wait if some were queued in the Spill. Samples without subscribers count as accepted and as unmatched. Samples count
+    as lost if a durable subscription does not receive them because its node is unreachable.
     """
     from forebay.cli.conduit.publish import PublishOptions, publish_by_service
 

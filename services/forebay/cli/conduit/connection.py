@@ -9,8 +9,8 @@ from forebay.client.secret import lists_pods_of
 def durable_client(address: str, tls: Path | None) -> ConduitClient:
     """Return a client for the durable subscriptions of a ConduitNode.
 
-    A subscription can be on any of the node's pods. The client searches all pods if `tls` is the directory of a mounted
-    client Secret, which lists them, and `address` is the address in that Secret.
+    A subscription can be on any of the node's pods. The client searches all pods if `tls` is a mounted client Secret
+    that lists the pods behind `address`. Otherwise it connects only to `address`.
     """
     if tls and lists_pods_of(address, tls):
         return ConduitClient.from_secret(tls)

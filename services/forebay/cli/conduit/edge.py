@@ -92,9 +92,10 @@ def _edge_errors() -> Iterator[None]:
 async def _embedded_node(
     settings: ConduitNodeSettings, on_peer: Callable[[PeerEvent], object] | None = None
 ) -> AsyncIterator[Node]:
-    """Run an embedded node during the block.
+    """Run a conduit node in this process for the duration of the `async with` block, and yield it.
 
-    If the node is a device and a peer refuses one of its declarations, the block ends with `InputError`.
+    If the node has a device identity (`--device`) and a peer refuses one of its declarations, the block is interrupted
+    with `InputError`.
     """
     refusals: list[DeclarationEvent] = []
     interruption = asyncio.timeout(None)

@@ -133,9 +133,9 @@ def up(
     The login is guest with the password guest, unless FOREBAY_USERNAME and FOREBAY_PASSWORD are set.
 
     With -f, send SIGHUP or run `forebay apply` to apply changes to the files. For each managed Spill (a Redis server
-    for backlogs), an embedded Valkey is started. A Compaction (a Spark job) runs as a child process in two cases: it
-    sets `archive.interval`, or its job is `compact-spill` and it sets a `threshold`. Running a Compaction requires the
-    spark extra.
+    for backlogs) that a service uses, an embedded Valkey is started, unless --redis is given. A Compaction (a Spark
+    job) runs as a child process in two cases: it sets `archive.interval`, or its job is `compact-spill` and it sets a
+    `threshold`. Running a Compaction requires the spark extra.
     """
     from forebay.cli.hosting.delays import parse_delays
     from forebay.cli.hosting.run import UpOptions, run_up

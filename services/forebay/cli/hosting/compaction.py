@@ -19,21 +19,25 @@ ROW_SUFFIXES = {"before": "In", "after": "Out"}
 
 @dataclass
 class BacklogCompaction:
-    """The Spark compaction of `forebay up --compact`, which starts after all articles have been offered."""
+    """The Spark job that `forebay up --compact` runs to compress an Outfeed's backlogs in Redis.
+
+    It starts after all articles have been offered to the Outfeed.
+    """
 
     location: AbstractContextManager[Sequence[str]]
     """A context manager that yields the Spark job's arguments for finding the backlogs in Redis."""
     release: Callable[[], None]
-    """A callback that lets the services and other compactions that are waiting for this compaction start.
+    """Callback that unblocks the services and other compactions that wait for this compaction.
 
-    It is called when the compaction finishes, fails or is cancelled.
+    It is called when this compaction finishes, fails or is cancelled.
     """
     outcome: JobOutcome = field(default=JobOutcome({}, "the compaction was interrupted"))
 
     async def run(self, offered: asyncio.Event, step: Callable[[str], None] = lambda _: None) -> None:
         """Wait until all articles have been offered, and then run the Spark job that compacts the backlogs.
 
-        Errors are recorded in `outcome`, since delivery does not depend on this.
+        Errors are recorded in `outcome` instead of being raised, because the articles can be delivered without
+        compaction.
         """
         try:
             await offered.wait()

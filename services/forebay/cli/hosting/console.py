@@ -60,7 +60,10 @@ class LocalSource:
 
     @asynccontextmanager
     async def connect(self, service: Ref) -> AsyncIterator[Endpoint]:
-        """Yield a service's address. With TLS, the console presents the certificate of the services themselves."""
+        """Yield the gRPC endpoint at which the web console calls a service.
+
+        With TLS, the console authenticates with the same certificate that the services use.
+        """
         if not self._group.hosts[service].started.is_set():
             raise ConsoleError("the service has not started yet", "Wait for its --start-later delay.")
         address = self._hosting.client_address(self._group.resources[service])

@@ -58,13 +58,19 @@ class UpOptions:
     pace: float | None = None
     """Maximum articles to offer per second, or None for no limit."""
     compact: bool = False
-    """Whether to compact the backlogs after offering and before the delayed services start."""
+    """Whether to compact the Outfeed's backlogs once all articles have been offered (`--compact`).
+
+    Other services that are named by `--start-later` wait until the compaction has ended.
+    """
     console: Address | None = None
     """Address of the web console, or None for no console."""
 
 
 def run_up(config: ServiceGroupConfig, options: UpOptions) -> None:
-    """Run all services until they are signaled or, if requested, until all articles are delivered."""
+    """Run all services until a signal stops them.
+
+    With `--until-delivered`, the services also stop once all articles are delivered or the deadline has passed.
+    """
     if options.until_delivered and not options.offer:
         raise InputError("--until-delivered requires --offer", "Specify a directory of articles with --offer.")
     if options.compact and not options.until_delivered:
@@ -129,7 +135,7 @@ def prepare_compaction(
 ) -> BacklogCompaction:
     """Prepare the Spark job that compacts an Outfeed's backlogs in Redis, for `forebay up --compact`.
 
-    The services whose start is delayed, and the other compactions, do not start until this job has ended.
+    Other services whose start is delayed, and the other compactions, do not start until this job has ended.
     """
     from forebay.cli.spill.location import location_from_manifests  # imports the Redis client
 

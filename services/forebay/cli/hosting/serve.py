@@ -18,7 +18,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 def run_serve(config: ServiceGroupConfig, kind: ServiceKind, name: str) -> None:
-    """Run one service until it is signaled."""
+    """Run one service from manifest files until a signal, such as SIGTERM, stops it."""
     configure_logs("info")
 
     def select(manifests: Manifests) -> Sequence[ServiceResource]:

@@ -11,7 +11,10 @@ from forebay.runtime import configure_logs
 
 
 def run_pod(hosting: HostOptions, kind: ServiceKind, directory: Path, name: str) -> None:
-    """Run one service until it is signaled. Raises `ConfigurationError`, `InputError` and the errors of `serve`."""
+    """Run one service from a pod's mounted configuration until a signal, such as SIGTERM, stops it.
+
+    Raises `ConfigurationError`, `InputError` and the errors of `serve`.
+    """
     configure_logs("info")
     document = read_document(directory)
     resource = find_resource(document, kind, name)

@@ -84,7 +84,7 @@ def warn_if_refused(service: Identity, results: Iterable[ResourceResult]) -> Non
 def trust_notes(group: ServiceGroup, config: ServiceGroupConfig) -> Iterator[str]:
     """Yield a message for each Store that tells the user which clients can connect without a login.
 
-    Messages are yielded only if logins are in use, that is, if passwords are configured or `--require-login` is set.
+    Messages are yielded only if passwords are configured or `--require-login` is set. None are yielded with TLS.
     """
     hosting = config.hosting
     has_password = config.broker.has_login if config.broker else bool(group.manifests.of(StoreUser))
@@ -96,7 +96,7 @@ def trust_notes(group: ServiceGroup, config: ServiceGroupConfig) -> Iterator[str
 def report_start(group: ServiceGroup, config: ServiceGroupConfig, output: Output, console: str) -> None:
     """Print the startup summary of the services in `group`, followed by the warnings about their configuration.
 
-    `console` is the URL of the web console.
+    `console` is the URL of the web console, or a text that says where to find it.
     """
     urls = config.broker.urls() if config.broker else None
     print_summary(group.resources.values(), config.hosting, config.delays, output, console, urls)

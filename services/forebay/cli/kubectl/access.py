@@ -60,7 +60,7 @@ def grants(service: Service) -> list[Grant]:
 
 
 def matching_clients(rule: AccessRule, service: Service) -> tuple[str, ...]:
-    """Return the clients whose principal matches a rule."""
+    """Return the names of a service's clients to whose certificates an access rule applies."""
     namespace = service.metadata.namespace
     names = {client: client_principal(client, namespace) for client in client_names(service)}
     globs = [entry.principal for entry in expanded([rule], service.kind, namespace, service.spec.clients)]

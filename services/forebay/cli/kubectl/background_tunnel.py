@@ -12,7 +12,7 @@ from forebay.cli.kubectl.port_forward import Command, tunnel
 
 
 class BackgroundTunnel:
-    """A thread that owns the port-forward and the certificate's files."""
+    """Runs a `kubectl port-forward` in a thread, and keeps a client certificate in temporary files meanwhile."""
 
     def __init__(self, command: Command, files: Mapping[str, bytes]) -> None:
         self._opened: Future[tuple[int, Path]] = Future()
@@ -21,7 +21,10 @@ class BackgroundTunnel:
         self._thread = Thread(target=self._run, name="port-forward", daemon=True)
 
     def open(self) -> tuple[int, Path]:
-        """Return the local port and the certificate's directory. Raises `KubectlError` or `OSError`."""
+        """Start the port-forward, and return its local port and the directory with the client certificate.
+
+        Raises `KubectlError` or `OSError`.
+        """
         self._thread.start()
         return self._opened.result()
 

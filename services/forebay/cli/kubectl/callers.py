@@ -39,7 +39,7 @@ class Caller(NamedTuple):
     access: str
     """A human-readable summary of the caller's roles and of the methods that it may call."""
     methods: Sequence[str] = ()
-    """The gRPC methods that the service's `spec.access` rules allow this caller to call."""
+    """The gRPC methods that `spec.access` lets this caller call. Empty for StoreUsers, which have permissions."""
 
 
 def show_callers(kubectl: Kubectl, reference: str, output: Output) -> None:
@@ -80,7 +80,10 @@ def callers(service: Service, resources: Sequence[Resource]) -> list[Caller]:
 
 
 def summary(kind: str, methods: Sequence[str]) -> str:
-    """Summarize a list of methods as the roles that it fully covers, followed by the remaining methods."""
+    """Summarize a list of methods as the roles that it fully covers, followed by the remaining methods.
+
+    The list of all client methods is summarized as "every method".
+    """
     if list(methods) == client_methods(kind):
         return "every method"
     allowed = set(methods).union(*(PARTS.get(method, ()) for method in methods))
@@ -94,7 +97,8 @@ def summary(kind: str, methods: Sequence[str]) -> str:
 def _is_client(principal: str, service: Service) -> bool:
     """Return whether a principal names a single client certificate in the service's namespace.
 
-    A glob does not count. Such a client is refused unless it is listed in the `spec.clients` of some service.
+    A glob does not count. Except for `kubectl`, such a client is refused unless it is listed in the `spec.clients` of
+    some service.
     """
     client = principal.partition(".")[0]
     return set(client).isdisjoint("*?[") and principal == client_principal(client, service.metadata.namespace)

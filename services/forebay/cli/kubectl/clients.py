@@ -67,7 +67,10 @@ def clients(names: Mapping[str, str], secrets: Mapping[str, Object]) -> list[Cli
 
 
 def issued(name: str, secret: Object) -> Client:
-    """Read a client from its Secret. Raises `KubectlError` if that holds no certificate."""
+    """Return a `Client` with the names and expiry time of the certificate in a client's Secret.
+
+    Raises `KubectlError` if the Secret holds no valid certificate.
+    """
     try:
         certificate = x509.load_pem_x509_certificate(secret_files(secret)["tls.crt"])
     except ValueError:

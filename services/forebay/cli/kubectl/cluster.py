@@ -65,9 +65,10 @@ def inventory(kubectl: Kubectl) -> Inventory:
 def resolve_service(kubectl: Kubectl, text: str, kinds: Sequence[str] = ()) -> Service:
     """Return the service that a command-line argument `KIND/NAME` or `NAME` refers to.
 
-    If `kinds` is given, the service must be of one of them. A bare name means a service of the first of these kinds, by
-    default an Outfeed, or else the only service with that name. Raises `KubectlError`, or `InputError` if it does not
-    exist.
+    If `kinds` is given, the service must be of one of them. For a bare `NAME`, the first of these kinds (by default
+    Outfeed) is preferred. If that kind has no such service, the name must be unique among the other kinds.
+
+    Raises `KubectlError`, or `InputError` if the service does not exist.
     """
     word, _, name = text.rpartition("/")
     if not word:

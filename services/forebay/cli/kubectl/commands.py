@@ -48,7 +48,8 @@ def console(
 ) -> None:
     """Serve the web console for a namespace on this machine, and print its URL.
 
-    It can do what your kubeconfig and the access rules for the client's certificate allow.
+    The console is limited by the permissions of your kubeconfig, and by the services' access rules for the certificate
+    that --client selects.
     """
     from forebay.cli.kubectl.console import run_console
 
@@ -73,8 +74,8 @@ def clients(
 ) -> None:
     """List the clients of a service, with the principal and expiry of each certificate.
 
-    The names come from `spec.clients`; `kubectl` is always included. Pass a directory written by --save to the `--tls`
-    option of `forebay`. Only you can read its files.
+    The names come from `spec.clients`; `kubectl` is always included. --save writes a client's certificate to files that
+    only you can read. Pass their directory to the `--tls` option of `forebay`.
     """
     from forebay.cli.kubectl.callers import show_callers
     from forebay.cli.kubectl.clients import save_client, show_clients
@@ -198,7 +199,10 @@ def promote(
     kubectl: Kubectl,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Make a pod the primary of a Store that cannot elect one safely. By default, only show what that may lose."""
+    """Force a pod to become the primary of a Store that cannot elect one safely.
+
+    Without --accept-data-loss, the command only shows what could be lost.
+    """
     from forebay.api.v1alpha1 import Store
     from forebay.cli.kubectl.cluster import resolve_service
     from forebay.cli.kubectl.service_connection import forwarded, prepare_connection

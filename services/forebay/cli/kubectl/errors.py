@@ -64,7 +64,10 @@ def parse_failure(stderr: str) -> KubectlError:
 
 
 def last_error_line(stderr: str) -> str:
-    """Return the last line, skipping log entries and warnings unless there is nothing else."""
+    """Return the last line of kubectl's error output that is neither a log entry nor a warning.
+
+    If there are only such lines, return the last of them.
+    """
     lines = [line.strip() for line in stderr.splitlines() if line.strip()]
     plain = [line for line in lines if not NOISE.match(line)] or lines
     return plain[-1] if plain else "kubectl failed without an error message"

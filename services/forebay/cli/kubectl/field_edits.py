@@ -40,7 +40,8 @@ class Field(NamedTuple):
 def set_field(kubectl: Kubectl, resource: Resource, field: Field, value: str | bool) -> None:
     """Set one field of a Kubernetes resource, using the field manager of `field`.
 
-    `resource` must have been read with its `metadata.managedFields`. Raises `CliError`.
+    `resource` must have been read with its `metadata.managedFields`. Raises `CliError` on failure. It is also an error
+    to change a value that the resource's applied manifest sets.
     """
     if field.value_in(resource) != value:
         _check_unstated(resource, field)
@@ -53,7 +54,10 @@ def set_field(kubectl: Kubectl, resource: Resource, field: Field, value: str | b
 
 
 def clear_field(kubectl: Kubectl, resource: Resource, field: Field) -> None:
-    """Remove a field from a resource, whichever field manager has set it. Raises `CliError`."""
+    """Remove a field from a resource, unless the field is already unset or false.
+
+    Raises `CliError`, also if the applied manifest sets the field, because applying it again would undo the change.
+    """
     if not field.value_in(resource):
         return
     _check_unstated(resource, field)

@@ -46,7 +46,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 
 
 class Plugin(Application):
-    """The plugin's application, which presents itself as a kubectl subcommand."""
+    """The Typer application of the kubectl plugin. Its help shows the program name as `kubectl forebay`."""
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
         """Run the command that the arguments name, and exit."""

@@ -20,10 +20,10 @@ ROLLOUT_REASONS = frozenset({"MirrorsMissing", "NotFollowing", "PodMissing", "Se
 """Condition reasons that a service reports while one of its pods restarts."""
 RESTART_PHASES = frozenset({"ContainerCreating", "Pending", "PodInitializing", "Running", "Terminating"})
 ROLLOUT_PATIENCE = timedelta(minutes=10)
-"""Time for which `kubectl forebay status` hides the errors that are expected during a rollout.
+"""Time for which the text output of `kubectl forebay status` hides errors that are expected during a rollout.
 
 A longer rollout may be stuck, and its errors then help to explain why. A Kubernetes Deployment has the same progress
-deadline.
+deadline by default.
 """
 OUTDATED = "the resources that it manages keep running, but their status is outdated and changes wait"
 
@@ -41,7 +41,10 @@ class Notice(NamedTuple):
 
 
 def operator_notices(kubectl: Kubectl) -> list[Notice]:
-    """Return a notice for each operator that is down, as far as the user may see them."""
+    """Return a status notice for each Forebay operator that has no ready pod, or a notice that none exists.
+
+    If the user may not list Deployments in all namespaces, only the current namespace is checked.
+    """
     for scope in (replace(kubectl, all_namespaces=True), kubectl):
         with suppress(KubectlError):
             found = [Object(body) for body in scope.items("deployments.apps", f"--selector={OPERATOR}")]
@@ -77,7 +80,8 @@ def service_notices(branches: Iterable[Branch]) -> Iterator[Notice]:
 def unexplained_problems(branches: Sequence[Branch], now: datetime) -> Iterator[Problem]:
     """Yield the problems of the resources and pods, except the expected effects of a rolling update.
 
-    A rolling update whose pod cannot run is not hidden. It is reported as Blocked.
+    Those effects are hidden only for `ROLLOUT_PATIENCE`. A rolling update whose pod cannot run is not hidden. It is
+    reported as Blocked.
     """
     rolling = [branch for branch in branches if _is_rolling(branch) and _progress_time(branch, now) < ROLLOUT_PATIENCE]
     services = {(branch.resource.namespace, branch.resource.title) for branch in rolling}

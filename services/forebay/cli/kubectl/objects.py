@@ -118,7 +118,7 @@ class Object:
 
     @property
     def status(self) -> Mapping[str, Any]:
-        """The object's status, which is empty until a controller writes one."""
+        """The object's status, or an empty mapping if it has none."""
         return self.body.get("status") or {}
 
     @cached_property
@@ -131,7 +131,7 @@ class Object:
             yield Condition(entry["type"], entry["status"], entry.get("reason", ""), entry.get("message", ""))
 
     def age(self, now: datetime) -> timedelta:
-        """Return the time since its creation."""
+        """Return the time since the object was created."""
         return now - parse_time(str(self.metadata["creationTimestamp"]))
 
 
@@ -142,7 +142,8 @@ class Resource(Object):
     def ready(self) -> Condition:
         """The resource's Ready condition.
 
-        It is Unknown if the operator has not reconciled the latest generation, unless the resource is paused.
+        It is Unknown if the operator has not written one yet. It is also Unknown if the operator has not reconciled the
+        latest generation of a resource that is not paused.
         """
         found = self.conditions.get("Ready")
         if found is None:
@@ -215,7 +216,10 @@ class Pod(Object):
 
     @property
     def phase(self) -> str:
-        """The pod's phase, or the reason why one of its containers is waiting."""
+        """The pod's phase, or the reason why one of its containers is waiting.
+
+        It is `Terminating` for a pod that is being deleted.
+        """
         if self.metadata.get("deletionTimestamp"):
             return "Terminating"
         waiting = [state["waiting"].get("reason", "") for state in self._states() if "waiting" in state]

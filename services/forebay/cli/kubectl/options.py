@@ -33,7 +33,10 @@ _CLUSTER_OPTIONS = {"namespace": NamespaceOption, "context": ContextOption, "kub
 
 
 def cluster_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Replace a command's parameter `kubectl` with --namespace, --context and --kubeconfig, and build it from them."""
+    """Decorate a command to take --namespace, --context and --kubeconfig in place of its parameter `kubectl`.
+
+    The command receives a `Kubectl` that is built from these options.
+    """
 
     @wraps(command)
     def run(*, namespace: str, context: str, kubeconfig: str, **arguments: Any) -> None:

@@ -15,8 +15,8 @@ from forebay.cli.kubectl.objects import TRUE, Object, Resource
 def lease_holders(kubectl: Kubectl, names: Sequence[str] = ()) -> dict[tuple[str, str], str]:
     """Return the holder of each Kubernetes Lease, keyed by the Lease's namespace and name.
 
-    Only the Leases in `names` are read, or all Leases if it is empty. The result is empty if the user may not read
-    Leases, which the `view` role does not allow.
+    Only the Leases in `names` are read, or all Leases if it is empty. The result is empty if the Leases cannot be read,
+    for example because the user has only the `view` role.
     """
     try:
         leases = [Object(body) for body in kubectl.items("leases.coordination.k8s.io", *names)]
@@ -26,9 +26,10 @@ def lease_holders(kubectl: Kubectl, names: Sequence[str] = ()) -> dict[tuple[str
 
 
 def with_current_primaries(kubectl: Kubectl, found: Inventory) -> Inventory:
-    """Return a copy of the cluster's resource listing with an up-to-date `status.primary` for each Store.
+    """Return the cluster's resource listing with an up-to-date `status.primary` for each replicated Store.
 
-    The primary pod is taken from the Store's Kubernetes Lease, if the user may read it.
+    The primary pod is taken from the Store's Kubernetes Lease, if the user may read it. A Store has no primary if the
+    pod that holds its Lease is not ready.
     """
     if not any(store.spec.get("mirrors") for store in found.of("Store")):
         return found

@@ -35,10 +35,9 @@ DETAILED_BY = {
     "QueueCrashed": {("StoreQueue", "Ready")},
     "SpillUnavailable": {("Spill", "Ready")},
 }
-"""A table that keeps the same fault from being shown twice, on a service and on another resource.
+"""Maps each reason in a service's Degraded condition to other resources' conditions for the same fault.
 
-Each key is a reason in a service's Degraded condition. Its value lists the conditions that report the same fault, as
-pairs of resource kind and condition type.
+Each of those is a pair of resource kind and condition type. The table keeps one fault from being shown twice.
 """
 NEXT_REASON = re.compile(r"; (?=[A-Z][a-z]+[A-Za-z]*: )")
 """A regex that splits the message of a Degraded condition into its parts. Each part is `Reason: text`."""
@@ -57,9 +56,10 @@ class Problem(NamedTuple):
 
 
 def problems(branches: Iterable[Branch]) -> list[Problem]:
-    """Return the unhealthy conditions of all resources and pods in these resource trees.
+    """Return the problems of the resources and pods in these resource trees.
 
-    Problems of pods come first, since they often explain the problems of resources.
+    A condition that only repeats another problem is left out. Problems of pods come first, since they often explain the
+    problems of resources.
     """
     every = [branch for root in branches for branch in root.walk()]
     spills = {(item.resource.namespace, item.resource.name): item for item in every if item.resource.kind == "Spill"}

@@ -72,7 +72,7 @@ def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[Spi
 def purge_state(spill: Resource, uid: str, jobs: Sequence[Object], detached_at: str = "") -> tuple[str, str]:
     """Describe how far the deletion of a deleted service's Redis data has progressed.
 
-    Returns the description, and a command that the user can run next.
+    Returns the description, and a command that the user can run next. The command is empty once the data is deleted.
     """
     for job in jobs:
         owner = job.namespace, job.labels.get(INSTANCE)

@@ -30,8 +30,8 @@ DATA = "/var/lib/forebay"
 RESOURCES = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
 """Default CPU and memory settings of the pod that restores a backup.
 
-They are used if the user cannot read the Helm chart's values. The pod needs some settings, because a ResourceQuota
-rejects a pod that has none.
+They are used if the operator's settings are unavailable or specify none. The pod needs some settings, because a
+ResourceQuota can reject a pod that has none.
 """
 MAX_SECONDS = 24 * 3600
 
@@ -53,7 +53,10 @@ class RestoreTarget:
 
     @property
     def claim(self) -> str:
-        """The name of the first pod's volume claim. Mirrors copy their data from that pod."""
+        """The name of the PersistentVolumeClaim of the service's pod 0, into which the backup is restored.
+
+        A Store's mirrors copy their data from that pod.
+        """
         return f"data-{self.stateful_set}-0"
 
     @property
@@ -162,7 +165,8 @@ def _check_unused(kubectl: Kubectl, target: RestoreTarget) -> None:
 def _settings(kubectl: Kubectl, namespace: str, image: str) -> Body:
     """Return the settings of the Forebay operator that manages a namespace.
 
-    If `image` is not empty, it replaces the container image in those settings.
+    If `image` is not empty, it replaces the container image in those settings. If the settings cannot be determined,
+    the result contains only that image, or `InputError` is raised if `image` is empty.
     """
     try:
         maps = kubectl.items("configmaps", "--all-namespaces", f"--selector={NAME}=forebay-operator")
@@ -218,8 +222,8 @@ def restore_claim(target: RestoreTarget, size: int, storage_class: str) -> Body:
 def restore_pod(target: RestoreTarget, settings: Body, options: PodOptions | None = None) -> Body:
     """Build the temporary pod in which a restore runs. It mounts the new volume claim and sleeps.
 
-    The pod has the same scheduling settings as the service's pods. This matters because a local or zonal volume is
-    created where this pod runs.
+    The pod is scheduled according to the operator's `settings` and the service's pod `options`, if given. This matters
+    because a local or zonal volume is created where this pod runs.
     """
     image = settings["image"]
     service = settings.get("service", {})

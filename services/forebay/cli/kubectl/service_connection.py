@@ -94,7 +94,8 @@ def prepare_connection(kubectl: Kubectl, service: Service, client: str, pod: str
 def primary_pod(kubectl: Kubectl, service: Service) -> str:
     """Return the name of the pod to call for a replicated Store: its primary, or else a running mirror.
 
-    Returns an empty string for any other service.
+    If no pod is running, the primary is returned anyway, or an empty string if it is unknown. Returns an empty string
+    for a service that is not a replicated Store.
     """
     if not (isinstance(service, Store) and service.spec.mirrors):
         return ""

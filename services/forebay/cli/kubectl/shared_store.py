@@ -38,7 +38,7 @@ READY_FILE = f"{TEMPORARY.path}/ready"
 RESOURCES = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"cpu": "500m", "memory": "64Mi"}}
 """CPU and memory requests and limits of the pod that relays connections to a shared Store.
 
-All four values are set, because a ResourceQuota refuses a pod that omits one.
+All four values are set, because a ResourceQuota can refuse a pod that omits one.
 """
 START_SECONDS = 120
 
@@ -58,7 +58,8 @@ class TeamLogin:
 def users_of_shared_store(kubectl: Kubectl, name: str) -> list[Resource]:
     """Return this namespace's StoreUsers that refer to the named Store in another namespace.
 
-    `name` has the form `NAME` or `NAME.NAMESPACE`. Raises `KubectlError`.
+    `name` has the form `NAME` or `NAME.NAMESPACE`. The list is empty if the user may not list StoreUsers. Raises
+    `KubectlError`.
     """
     users: list[Resource] = []
     with suppress(ForbiddenError):
@@ -97,7 +98,10 @@ def choose_user(users: Sequence[Resource], client: str) -> Resource:
 
 
 def read_login(kubectl: Kubectl, user: Resource) -> TeamLogin:
-    """Read a user's Secret. Raises `KubectlError`."""
+    """Read a StoreUser's client certificate and its Store's address from the user's Secret.
+
+    Raises `KubectlError`.
+    """
     name = f"{user.name}-storeuser"
     found = kubectl.items("secrets", name)
     if not found or "tls.crt" not in found[0].get("data", {}):

@@ -36,7 +36,10 @@ def create(kubectl: Kubectl, body: Body) -> None:
 
 
 def wait_until_ready(kubectl: Kubectl, name: str, remedy: str) -> None:
-    """Wait for a pod, and print why it does not start as soon as Kubernetes knows. Raises `KubectlError`."""
+    """Wait until a pod is ready. Raises `KubectlError` if it fails or takes too long.
+
+    While waiting, print each new reason that Kubernetes gives for the pod not starting.
+    """
     deadline = time.monotonic() + POD_SECONDS
     printed = {""}
     while not _becomes_ready(kubectl, name):

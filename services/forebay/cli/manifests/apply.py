@@ -88,7 +88,7 @@ def prepare(
 ) -> ConfigDocument:
     """Build the configuration document to send to the services, with resource UIDs and a new revision.
 
-    Unless this is a dry run, both are recorded in the directory `data` if it exists.
+    The UIDs and the revision are saved in the directory `data` if it exists, unless this is a dry run.
     """
     current = max(status.revision for status in statuses)
     known = read_uids(data / UIDS_FILE) | known_uids(statuses)
@@ -116,7 +116,8 @@ async def get_status(address: str, tls: Path | None) -> pb.GetStatusResponse:
 async def plan(address: str, tls: Path | None, document: ConfigDocument, mode: ApplyMode) -> ServiceResponse:
     """Ask one service what a configuration document would change, without applying it.
 
-    Raises `CliError` if --merge or --dry-run was given and the service is too old to support it.
+    If the service is too old to support this, the response is empty. With --merge or --dry-run, `CliError` is raised
+    instead. Raises `InputError` if the document does not contain the service.
     """
     async with ConfigClient.connect(address, tls) as client:
         try:

@@ -42,7 +42,8 @@ def init(
 def validate(files: FilesOption, output: OutputOption = Output.TABLE) -> None:
     """Check manifests and report each error with its file, line and remedy. The exit status is 1 if there are any.
 
-    It also warns about defaults that can lose or stop messages. Warnings do not change the exit status.
+    It also warns about default settings that can lose messages or stop their flow. Warnings do not change the exit
+    status.
     """
     from forebay.cli.manifests.validate import validate_files
 

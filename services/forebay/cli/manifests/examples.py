@@ -20,7 +20,10 @@ class Example(NamedTuple):
     commands: tuple[str, ...]
     """Commands to try against the running service."""
     default: bool = True
-    """Whether the example is written when the user names none. The default examples have no port in common."""
+    """Whether `forebay init` writes this example when the user names none.
+
+    The default examples use different ports, so they can run together.
+    """
 
 
 EXAMPLES = {

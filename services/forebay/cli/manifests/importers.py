@@ -70,7 +70,7 @@ class ImportResult:
     resources: list[tuple[str, str]]
     """Kind and name of each resource."""
     notes: list[tuple[str, str, str]]
-    """Location, setting and reason of each setting that was not converted exactly."""
+    """The settings that the import dropped or changed, each as (location in the input, setting, reason)."""
     broker: str = ""
     """The kind of message broker whose configuration was converted to Store manifests.
 
@@ -92,7 +92,7 @@ class ImportReport:
     directory: Path | None
     files: Sequence[object]
     changes: Sequence[Change] | None = None
-    """The changes to the existing manifests, or None if the directory had none."""
+    """The changes to the existing manifests, or None if the import was not merged into existing manifests."""
     dry_run: bool = False
 
     def as_json(self) -> dict[str, Any]:
@@ -105,7 +105,7 @@ class ImportReport:
         }
 
     def print(self) -> None:
-        """Print the imported resources, or the changes if the directory already had manifests.
+        """Print the imported resources, or the changes if the import was merged into existing manifests.
 
         The import's notes and advice follow.
         """
@@ -125,12 +125,12 @@ class ImportReport:
 
 
 def notes_as_json(notes: Sequence[Note]) -> list[dict[str, str]]:
-    """Return the JSON form of an import's notes."""
+    """Convert the list of settings that an import dropped or changed to JSON-compatible dicts."""
     return [dict(zip(("place", "subject", "reason"), note, strict=True)) for note in notes]
 
 
 def print_notes(notes: Sequence[Note]) -> None:
-    """Print an import's notes, if it has any."""
+    """Print a table of the settings that an import dropped or changed, if there are any."""
     if notes:
         echo()
         print_table("Settings that were dropped or changed:", ("location", "setting", "reason"), notes)

@@ -131,7 +131,7 @@ def rabbitmq(
     Run it with --to, start the Store with those manifests, and then run it with --move or --follow. A queue moves once
     it has no consumers in RabbitMQ, and is declared if the Store lacks it. A message leaves RabbitMQ only after the
     Store has confirmed it, so you can repeat the command after any failure. With --move or --follow, the exit status is
-    1 if messages are left in RabbitMQ, other than in exclusive queues.
+    1 if messages are left in the selected queues, other than in exclusive queues.
     """
     if not (dry_run or to or move or follow):
         raise InputError("there is nothing to do", "Add --dry-run, --to DIR, --move or --follow.")

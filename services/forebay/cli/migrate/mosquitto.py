@@ -1,4 +1,4 @@
-"""Implements `forebay migrate mosquitto`: reads the file, then rehearses the load or loads the state."""
+"""Implements `forebay migrate mosquitto`: loads a Mosquitto database file into a Store, or does a dry run."""
 
 import asyncio
 from collections.abc import Iterator, Sequence
@@ -37,7 +37,7 @@ class Job:
     retry_seconds: float
     output: Output
     manifests: Sequence[Path] = ()
-    """The Store's manifests, with which a dry run rehearses the load."""
+    """Manifest files of the Store. A dry run loads the data into a temporary Store with their settings."""
 
 
 async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:

@@ -72,9 +72,10 @@ class Job:
 
 
 async def migrate_rabbitmq(endpoint: Endpoint, address: str, tls: Path | None, job: Job) -> None:
-    """Convert RabbitMQ's definitions, and then show the migration plan or move the messages to a Store.
+    """Run `forebay migrate rabbitmq`, which converts RabbitMQ's definitions and moves its messages to a Store.
 
-    Raises `CliError` or `ServiceError`, and `IncompleteError` if messages are left.
+    `job` selects the steps. If it moves no messages, the migration plan is shown instead. Raises `CliError` or
+    `ServiceError`, and `IncompleteError` if a move leaves messages outside of exclusive queues.
     """
     configure_logs("error")
     async with AsyncExitStack() as stack:
@@ -106,9 +107,9 @@ async def migrate_rabbitmq(endpoint: Endpoint, address: str, tls: Path | None, j
 
 
 async def return_to_rabbitmq(store: Endpoint, rabbitmq: Endpoint, job: Job) -> None:
-    """Move messages from a Store to RabbitMQ.
+    """Move messages from a Store to RabbitMQ, or show the migration plan in a dry run.
 
-    Raises `CliError` or `ServiceError`, and `IncompleteError` if messages are left.
+    Raises `CliError` or `ServiceError`, and `IncompleteError` if a move leaves messages outside of exclusive queues.
     """
     configure_logs("error")
     async with AsyncExitStack() as stack:
@@ -192,8 +193,8 @@ async def _retry_warnings(rabbitmq: ManagementApi, survey: Survey) -> list[str]:
 async def _count_internal_queues(store: ManagementApi, survey: Survey) -> list[str]:
     """Count the Store's delayed messages and undeliverable dead letters as left behind by the migration.
 
-    They cannot be moved, because no client can consume them. The counts are added to `survey`. Returns a warning if the
-    Store does not report these messages.
+    They cannot be moved, because no client can consume them. The counts are added to `survey`, unless its queue
+    selection excludes them. Returns a warning if the Store does not report these messages.
     """
     queues = await store.internal_queues()
     if queues is None:

@@ -42,7 +42,7 @@ class RehearsalStore(TemporaryStore):
         self._directories = dict.fromkeys(path if path.is_dir() else path.parent for path in paths)
 
     def differences(self) -> list[Note]:
-        """Return the Mosquitto settings that an earlier `forebay import` reported it could not convert for this Store.
+        """Return the Mosquitto settings that an earlier `forebay import` dropped or changed for this Store.
 
         The dry run shows them because loading the data alone would not reveal these differences. Raises `InputError`.
         """

@@ -37,7 +37,10 @@ _UNSUPPORTED = {
 
 
 class ArticleFormatError(Exception):
-    """A file cannot be split into articles. The message is worded to follow the file's name."""
+    """Raised when a file cannot be split into articles.
+
+    The message omits the file's name, which the caller puts in front of it.
+    """
 
 
 def split_articles(file: BufferedIOBase, form: ArticleForm, max_bytes: int) -> Iterator[bytes]:
@@ -57,7 +60,10 @@ def split_articles(file: BufferedIOBase, form: ArticleForm, max_bytes: int) -> I
 
 
 def normalize_article(data: bytes) -> bytes:
-    """Convert an article from wire form (RFC 3977 section 3.1.1) or Unix line endings to plain form."""
+    """Convert an article to plain form: CRLF line endings, without dot-stuffing or a terminating line.
+
+    The input may have Unix line endings, or be in NNTP wire form (RFC 3977 section 3.1.1).
+    """
     if _has_unix_line_endings(data):
         return _with_crlf(data)
     return _unstuff(data) if data.endswith(TERMINATOR) else data

@@ -226,7 +226,10 @@ def withdraw(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Remove articles from the backlogs and dead letters of all peers, and show which were still waiting."""
+    """Remove the given articles from the backlogs and dead letters of all peers.
+
+    The output shows which of the articles were still waiting.
+    """
     from forebay.cli.outfeed.withdraw import withdraw_articles
 
     _run(withdraw_articles(message_ids or ["-"], address, tls, output))

@@ -9,7 +9,7 @@ from forebay.cli.output import enum_name, make_table
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 COLUMNS = ("accepted", "refused", "rejected", "deferred", "expired", "dropped", "dead_lettered", "queued", "in_flight")
-"""The names of a peer's article counters in the table. Together they add up to the articles offered to it."""
+"""The names of the counters that divide a peer's articles by outcome. They add up to the articles offered to it."""
 _SHOWN = ("offered", "accepted", "refused", "rejected", "deferred")
 _STATE = pb.PeerStatus.DESCRIPTOR.fields_by_name["state"]
 _UNLIMITED_WIDTH = 10_000
@@ -21,10 +21,11 @@ def state_name(peer: pb.PeerStatus) -> str:
 
 
 class PeerTable:
-    """A table with one row per peer. On a narrow terminal, numbers are abbreviated and `queued` is omitted.
+    """A table with the status of an outfeed's peers, one row per peer.
 
-    `queued` counts all articles waiting to be sent, `backlog` the queued and deferred ones that are in Redis, and
-    `rate` articles per second.
+    The column `queued` counts all articles waiting to be sent. `backlog` counts the queued and deferred articles that
+    are in Redis. `rate` is in articles per second. On a narrow terminal, numbers are abbreviated and `queued` is
+    omitted.
     """
 
     def __init__(self, peers: Sequence[pb.PeerStatus], title: str = "") -> None:

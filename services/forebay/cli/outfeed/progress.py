@@ -16,7 +16,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.util.plurals import Count
 
 STARTUP_UPDATES = 10
-"""Number of initial progress updates (five per second) during which connection failures are not printed.
+"""Number of initial progress updates (five per second) during which `LineDisplay` prints no connection failures.
 
 Peers that run in this process may still be starting then. The wait ends early once the Outfeed has responded to every
 article.
@@ -34,7 +34,7 @@ class Display(Protocol):
         ...
 
     def step(self, text: str) -> None:
-        """Announce a step."""
+        """Display a line that says which step is starting, such as the compaction of backlogs."""
         ...
 
 
@@ -52,7 +52,7 @@ class LiveDisplay:
 
 
 class LineDisplay:
-    """One line for each step, for output that is not a terminal."""
+    """Shows the progress of article delivery as plain lines of text, for output that is not a terminal."""
 
     def __init__(self) -> None:
         self._printed: set[str] = set()

@@ -29,12 +29,15 @@ class TopOptions:
     """Options of `forebay top`, `forebay outfeed top` and `forebay store top`."""
 
     names: Sequence[str]
-    """Names to show; empty means all."""
+    """Names of the queues, peers or services to show, as given on the command line.
+
+    If it is empty, all of them are shown.
+    """
     interval: float
     """Seconds between samples."""
     output: Output
     once: bool = False
-    """Sample twice, print the rates and exit."""
+    """Whether to measure the rates over a single interval, print them and exit (`--once`)."""
 
 
 @dataclass(frozen=True)
@@ -62,7 +65,8 @@ class TopRow:
     def accept_percentage(self) -> float | None:
         """The percentage of answered articles that the peer has accepted since the previous status update.
 
-        If the peer answered none in that interval, the percentage covers the time since the outfeed started.
+        If the peer answered none in that interval, the percentage is computed from its total counts. It is None if
+        those are zero too.
         """
         counters = self.peer.counters
         recent = self.accepted + self.refused + self.rejected
@@ -80,7 +84,7 @@ class PeerSamples:
         self._rows: dict[str, list[TopRow]] = {}
 
     def add(self, outfeed: str, response: pb.WatchPeersResponse) -> None:
-        """Record a sample and compute rates from the previous one."""
+        """Record an outfeed's latest peer statistics, and compute each peer's rates since its previous update."""
         time = response.time.ToDatetime(UTC).timestamp()
         before = {row.peer.name: row.peer for row in self._rows.get(outfeed, ())}
         seconds = time - self._times.get(outfeed, time)
@@ -188,7 +192,7 @@ async def _sample(watch: TopOptions, client: OutfeedClient, address: str, view: 
 
 
 class _View:
-    """Displays the peer statistics of `forebay outfeed top`: full-screen on a terminal, or else line by line."""
+    """Displays the updates of `forebay outfeed top` as a full-screen table, or as lines of text or JSON."""
 
     def __init__(self, watch: TopOptions, *, several: bool) -> None:
         self.samples = PeerSamples()
@@ -198,9 +202,10 @@ class _View:
         self.screen = Live(console=stdout(), auto_refresh=False, screen=True) if live else None
 
     def show(self, address: str, response: pb.WatchPeersResponse, *, last: bool) -> None:
-        """Display one update of the status of an outfeed's peers.
+        """Record and display one update of the status of an outfeed's peers.
 
-        `last` is True for the final update. With `--once`, the earlier updates are not printed.
+        With `--once`, JSON output is printed only if `last` is set, which marks the final update. Table output is then
+        left to `watch_peers`.
         """
         self.samples.add(address, response)
         time = response.time.ToJsonString()

@@ -33,7 +33,10 @@ async def show_peers(names: Sequence[str], address: str, tls: Path | None, outpu
 
 
 async def explain_article(file: str, form: ArticleForm, address: str, tls: Path | None, output: Output) -> None:
-    """Print which peers would receive each article of a file, or the stored article with a message ID."""
+    """Print which peers would receive each article in `file`.
+
+    If `file` is a message ID in angle brackets, the outfeed's stored article with that ID is used instead.
+    """
     async with OutfeedClient.connect(address, tls) as client:
         if file.startswith("<") and file.endswith(">"):
             _print_explanation(await client.explain_stored(file), output)

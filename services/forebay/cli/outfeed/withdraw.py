@@ -31,7 +31,7 @@ async def withdraw_articles(arguments: Sequence[str], address: str, tls: Path | 
 
 
 def parse_list(data: bytes) -> list[str]:
-    """Return the message ID on each line that is not blank. Raises `InputError`."""
+    """Parse a list of message IDs with one ID per line, skipping blank lines. Raises `InputError`."""
     if len(data) > MAX_INPUT_BYTES:
         raise InputError(f"standard input is over the limit of {MAX_INPUT_BYTES >> 20} MiB", "Split the list.")
     is_utf_16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

@@ -1,4 +1,4 @@
-"""Implementation of `forebay router send`, which attaches a short-lived process to send one message."""
+"""Implements `forebay router send`, which connects to a router as a client just to send one message."""
 
 import asyncio
 import os
@@ -57,7 +57,7 @@ class SendOptions:
     sender: str
     balanced: bool = False
     handled: float | None = None
-    """Seconds to wait until the message is handled; None to wait only until it is received."""
+    """Seconds to wait until the recipient has finished handling the message, or None without `--handled`."""
 
     def check(self) -> None:
         """Raise `InputError` if options contradict each other."""

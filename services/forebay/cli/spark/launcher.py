@@ -32,9 +32,10 @@ def install_s3_libraries() -> int:
 
 
 def run_job(arguments: Sequence[str], output: Output, show: Callable[[Mapping[str, Any]], None] | None = None) -> None:
-    """Run a job and print its statistics, or let `show` print its result. If it fails, exit with its status.
+    """Run a Spark job in a child process, and print its result.
 
-    Raises `InputError` if Spark is not installed.
+    For table output, the function `show` prints the result if it is given. If the job fails, this process exits with
+    the job's exit status. Raises `InputError` if Spark is not installed.
     """
     check_installed()
     result: dict[str, Any] = {}

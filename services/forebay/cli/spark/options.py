@@ -23,7 +23,8 @@ _TYPES: dict[Kind, type] = {Kind.FLAG: bool, Kind.INTEGER: int, Kind.COUNT: int,
 def runs_job(job: str, common: Sequence[Option] = COMMON_OPTIONS) -> Callable[[Command], Command]:
     """Return a decorator that adds a Spark job's options to a command, before the command's last parameter.
 
-    The command receives the job's command line as its first parameter.
+    Options that are marked `is_job_only` are left out. The command receives the job's command line as its first
+    parameter.
     """
     options = {f"job_{opt.name}": opt for opt in (*JOB_OPTIONS[job], *common) if not opt.is_job_only}
 

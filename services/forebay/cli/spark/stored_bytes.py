@@ -20,7 +20,10 @@ def print_compaction(result: Mapping[str, Any]) -> None:
 
 
 def print_stored_bytes(figures: Mapping[str, Any]) -> None:
-    """Print the size in Redis of the largest backlogs, and of all of them, before and after a run."""
+    """Print a table of backlog sizes in Redis before and after a compaction.
+
+    It has a row for each of the largest backlogs, and one for the total.
+    """
     if total := total_stored_bytes(figures):
         sizes = [*stored_bytes_by_backlog(figures).items(), ("total", total)]
         rows = [(name, f"{size.before:,}", f"{size.after:,}") for name, size in sizes]

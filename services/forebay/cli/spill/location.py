@@ -23,7 +23,10 @@ A context manager yields them, and they are valid only until it exits.
 
 
 def check_url_file(path: Path | None) -> None:
-    """Raise `CliError` if the value of --url-file is itself a URL. The error omits it, and so its password."""
+    """Raise `CliError` if --url-file was given a Redis URL instead of a file path.
+
+    The error does not quote the URL, which may contain a password.
+    """
     if path and re.match(r"(rediss?(\+\w+)?|unix):/", str(path)):
         raise CliError("--url-file is a URL", "Give the path of a file that contains the URL, or use --url.")
 

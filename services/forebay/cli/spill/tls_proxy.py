@@ -9,7 +9,10 @@ from forebay.runtime.security.certificates import CertificateDirectory
 
 
 async def serve_tls(directory: Path, port: int, server_port: int) -> None:
-    """Run the TLS proxy until SIGTERM. The Valkey server in the same pod receives that signal at the same time."""
+    """Run the proxy that terminates TLS for the Valkey server in the same pod, until SIGTERM.
+
+    Valkey receives that signal at the same time.
+    """
     stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
     proxy = TlsProxy(CertificateDirectory(directory), server_port)

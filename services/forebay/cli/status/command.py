@@ -20,9 +20,9 @@ def status(
 ) -> None:
     """Show whether the local services are ready, and their problems.
 
-    Without -f and --address, it shows the services that `forebay up` runs with the data directory. If there are none,
-    it tries the default address of each kind of service. The exit status is 1 if one has a problem, and 3 if one is
-    unreachable.
+    Without -f and --address, it shows the services that `forebay up` is running from the --data directory. If there are
+    none, it tries the default address of each kind of service. The exit status is 1 if a service has a problem, and 3
+    if a service is unreachable.
     """
     from forebay.cli.async_runner import run_call
     from forebay.cli.status.report import show_status

@@ -112,7 +112,7 @@ def summarize(name: str, address: str, status: pb.GetStatusResponse) -> ServiceS
 
 
 def describe(problem: pb.Degradation) -> str:
-    """Format a problem that a service reports as `KIND NAME: message`, naming the affected resource."""
+    """Format a problem that a service reports as `KIND NAME: message`, or as the message if it names no resource."""
     return f"{problem.kind} {problem.name}: {problem.message}".lstrip(" :")
 
 

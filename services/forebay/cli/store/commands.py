@@ -290,7 +290,7 @@ def resend(
     """Resend the dead letters in amq.set-aside, the queue that keeps dead letters which could not be routed.
 
     Each one is sent to the current dead-letter target of its original queue. If it has several targets and some have
-    already received it, it goes only to the remaining ones. If no target accepts it, it stays where it is.
+    already received it, it goes only to the remaining ones. If no target accepts it, it remains set aside.
     """
     from forebay.cli.store.views import resend_letters
 

@@ -17,7 +17,7 @@ from forebay.client.store.consumer import Consumer
 from forebay.runtime import UnavailableError
 
 CONNECT_SECONDS = 30.0
-"""Minimum time that a consumer with an idle timeout waits for an unavailable store."""
+"""Seconds that `forebay store consume --idle` waits at least for an unavailable Store before it fails."""
 
 _SETTLE: dict[SettleAction, Callable[[Delivery], None]] = {
     SettleAction.ACK: Delivery.ack,
@@ -54,7 +54,10 @@ async def consume_messages(
     tls: Path | None,
     output: Output,
 ) -> None:
-    """Print messages as they arrive. Raises `IncompleteError` if printed messages may be redelivered."""
+    """Print a queue's messages as they arrive, and acknowledge, reject or requeue each, as `action` says.
+
+    Raises `IncompleteError` if some printed messages could not be settled, and so may be delivered again.
+    """
     if action is SettleAction.REQUEUE:
         limits = limits.capped_at_prefetch()
     prefetch = min(limits.prefetch, limits.count or limits.prefetch)

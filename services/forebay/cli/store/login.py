@@ -91,7 +91,7 @@ def _is_trusted(address: str) -> bool:
     """Return whether the Store at `address` accepts calls without TLS and without a login.
 
     If it does, the command ignores the user name and password in the environment, because they may have been set for
-    another program.
+    another program. A Store that does not answer is assumed to accept such calls only at a loopback address.
     """
     import grpc
 

@@ -97,7 +97,7 @@ def body_preview(body: bytes) -> str:
 
 
 def unabridged_table(deliveries: Sequence[pb.Delivery]) -> Iterator[str]:
-    """Yield the lines of a table with whole bodies, whatever the terminal's width.
+    """Yield the lines of a table of messages with their complete bodies, whatever the terminal's width.
 
     Nothing is shortened, because the messages have already been removed from the Store.
     """

@@ -100,9 +100,10 @@ async def read_bodies(
 async def read_batches(
     bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY
 ) -> AsyncIterator[list[bytes]]:
-    """Yield the literal bodies, then one body per file or per line. Raises `OSError` or `CliError`.
+    """Yield the message bodies to publish, in batches.
 
-    `remedy` is shown for a file that does not exist.
+    The literal `bodies` come first. Each file then gives one body, or one per line with `lines`. Raises `OSError` or
+    `CliError`. `remedy` is the advice shown for a file that does not exist.
     """
     # A mistyped path must not leave the earlier messages published.
     await asyncio.to_thread(check_readable, paths, remedy)

@@ -160,7 +160,7 @@ async def replay_messages(
     tls: Path | None,
     output: Output,
 ) -> None:
-    """Replay dead letters, and print their number, also after an error."""
+    """Republish the dead letters in `queue`, and print how many were republished, even after an error."""
     async with connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
         replay = Replay(store, queue, target, all_queues=all_queues, host=chosen_host(address))
         try:

@@ -135,7 +135,10 @@ async def _show(
 
 @contextmanager
 def explaining_unimplemented() -> Iterator[None]:
-    """Turn a gRPC UNIMPLEMENTED error in the block into an `IncompleteError` that advises upgrading the Store."""
+    """Turn a gRPC UNIMPLEMENTED error in the block into an `IncompleteError` that advises upgrading the Store.
+
+    An error which says that the address belongs to another kind of service is raised unchanged.
+    """
     try:
         yield
     except UnimplementedError as error:

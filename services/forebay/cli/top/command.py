@@ -30,8 +30,11 @@ def top(
 ) -> None:
     """Show live rates, backlogs and problems of the running services, until Ctrl-C.
 
-    Without --address, it finds the services as `forebay status` does. If all of them are Outfeeds, it shows the table
-    of `forebay outfeed top`. With --output json, it prints one object per line.
+    Without --address, it finds the services as `forebay status` does. With --output json, it prints one object per
+    line.
+
+    If all services are Outfeeds, it behaves like `forebay outfeed top`. Without --address, it does so only for table
+    output with no names given.
     """
     from forebay.cli.async_runner import run_call
     from forebay.cli.outfeed.top_view import TopOptions

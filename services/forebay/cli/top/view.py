@@ -72,7 +72,7 @@ def as_tables(samplers: Sequence[Sampler], names: Sequence[str], title: str, hei
 
 
 def _row_limit(lengths: Sequence[int], height: int) -> int:
-    """Return how many rows each table may show so that all tables fit into `height` lines.
+    """Return how many rows each table may show so that all tables fit into `height` lines, but at least 1.
 
     Each table also needs an empty line, a header, and one more line if it is shortened.
     """
