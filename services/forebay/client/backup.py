@@ -13,7 +13,7 @@ class BackupClient(ServiceClient):
     """Takes backups of a running service."""
 
     async def backup(self, receive: Callable[[pb.BackupResponse], object], kind: str = "") -> None:
-        """Stream one archive, which is complete when this returns.
+        """Download one backup archive from the service. The archive is complete when this method returns.
 
         Args:
             receive: called with each part, in order.

@@ -25,7 +25,7 @@ from forebay.util.aliases import renamed
 @renamed(longest_backoff="max_backoff")
 @dataclass(frozen=True)
 class FastReconnectSettings(ChannelSettings):
-    """Channel settings that reconnect soon after a service returns."""
+    """gRPC channel settings with a short backoff, so that a client reconnects soon after a service is back."""
 
     max_backoff: float = 3.0
     """Maximum seconds between connection attempts."""
@@ -41,7 +41,10 @@ class FastReconnectSettings(ChannelSettings):
 
 
 def parse_target(address: str, *, has_tls: bool = True) -> tuple[str, str]:
-    """Return the gRPC target of a client's address, and the name to verify if it has one. Raises `AddressError`."""
+    """Convert a service address to a gRPC target and a TLS server name. Raises `AddressError`.
+
+    The server name is the `name` in `name@host:port`, or empty if the address has none.
+    """
     if not isinstance(address, str):
         raise AddressError(
             f"invalid address {without_password(repr(address))}: expected a str with host:port or unix:/path"
@@ -68,11 +71,12 @@ def open_channel(
     *,
     secure: bool = False,
 ) -> ClientChannel:
-    """Create a channel to `host:port`, `unix:/path` or a URL, which connects on first use.
+    """Create a gRPC channel to `host:port`, `unix:/path` or a URL. The channel connects on first use.
 
-    `name@host:port` verifies the server certificate against `name` instead of the host, as a tunnel requires. `tls` is
-    a certificate directory, and `limit` the maximum gRPC message size in bytes. `metadata` is from `login_metadata`.
-    `secure` has the effect of `grpcs://`. Raises `AddressError` or `CertificateError`.
+    With the address `name@host:port`, the server certificate is verified against `name` instead of the host, which is
+    needed through a tunnel. `tls` is a certificate directory. `limit` is the maximum gRPC message size in bytes.
+    `metadata` is the result of `login_metadata`. `secure` turns on TLS, as a `grpcs://` URL does. Raises `AddressError`
+    or `CertificateError`.
     """
     target, name = parse_target(address)
     prevent_hang_at_exit()
@@ -85,15 +89,18 @@ def open_channel(
 
 
 def refuse_address(argument: object, client: type) -> None:
-    """Raise `TypeError` if a client's constructor was called in place of its `connect`."""
+    """Raise `TypeError` if a client's constructor was given an address string.
+
+    The error tells the user to call the class method `connect` instead.
+    """
     if isinstance(argument, str):
         raise TypeError(f"{client.__name__}() does not take an address: use {client.__name__}.connect(address)")
 
 
 class CurrentStub:
-    """A stand-in for a gRPC stub that is kept for a long time.
+    """A proxy for a gRPC stub that makes each call on the client's current channel.
 
-    It makes each call on the client's current channel, so that renewed TLS certificates take effect.
+    Unlike a plain stub, it picks up renewed TLS certificates, so it can be kept for a long time.
     """
 
     def __init__(self, channel: ClientChannel, create: Callable[[Channel], object]) -> None:

@@ -10,9 +10,10 @@ CHUNK_BYTES = 8 * 1024**2
 
 
 def chunks(items: Iterable[T], size: Callable[[T], int]) -> Iterator[list[T]]:
-    """Split `items` into lists, each of which is small enough to send in one call to a service.
+    """Split `items` into lists to send to a service in one call each.
 
-    `items` is iterated in the caller's thread. It may be a database cursor, which other threads must not use.
+    A list ends once it has reached `CHUNK_ITEMS` items or `CHUNK_BYTES` bytes. `items` is iterated in the caller's
+    thread. It may be a database cursor, which other threads must not use.
     """
     chunk: list[T] = []
     total = 0

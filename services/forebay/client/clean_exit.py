@@ -8,15 +8,19 @@ from functools import cache
 import grpc
 
 CLEAN_EXIT_VERSION = (1, 75, 1)
-"""The first grpcio that does not wait for its poller thread while Python finalizes."""
+"""The first grpcio version that does not wait for its poller thread at interpreter shutdown.
+
+Older versions can hang at exit.
+"""
 
 
 @cache
 def prevent_hang_at_exit() -> None:
-    """Keep an old grpcio from waiting for its poller thread while Python finalizes.
+    """Install a workaround for old grpcio versions, which can hang when the interpreter shuts down.
 
-    grpcio stops that thread when its last channel or call is freed. If Python no longer lets the thread run and the
-    thread has an event left to pass on, grpcio waits forever (https://github.com/grpc/grpc/issues/22365).
+    grpcio stops and waits for its poller thread when its last channel or call is freed. During shutdown, Python may no
+    longer let that thread run. If the thread still has an event to pass on, grpcio waits forever
+    (https://github.com/grpc/grpc/issues/22365).
     """
     if tuple(map(int, re.findall(r"\d+", grpc.__version__))) < CLEAN_EXIT_VERSION:
         atexit.register(_keep_poller)  # No earlier, because a process cannot be forked while the thread runs.

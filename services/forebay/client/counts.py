@@ -8,7 +8,7 @@ from forebay.pb.store.v1 import store_pb2
 
 @dataclass
 class OfferCounts:
-    """Number of offered articles by verdict."""
+    """Counts of the articles offered to an outfeed, by outcome, such as accepted or duplicate."""
 
     offered: int = 0
     """Articles that were sent at least once."""
@@ -23,7 +23,7 @@ class OfferCounts:
 
     @property
     def judged(self) -> int:
-        """Number of articles that have a verdict."""
+        """Number of offered articles for which the outfeed has reported an outcome."""
         return self.accepted + self.duplicate + self.no_peer + self.rejected
 
     def count(self, verdict: pb.Verdict) -> None:

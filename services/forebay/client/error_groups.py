@@ -10,10 +10,13 @@ from forebay.protocols.router.endpoint.errors import NoReplyError
 from forebay.runtime.errors import DeadlineExceededError, ForebayError
 
 ALL_ERRORS = (ForebayError, ConduitError)
-"""Catches every error class that the clients export: `except ALL_ERRORS`."""
+"""A tuple of exception classes that covers every error class that the clients export.
+
+Use it as `except ALL_ERRORS`.
+"""
 
 TIMEOUT_ERRORS = (DeadlineExceededError, NoReplyError, ExpiredError, TimeoutError)
-"""The exception classes for all timeouts, for use as `except TIMEOUT_ERRORS`.
+"""The exception classes for the clients' timeouts, for use as `except TIMEOUT_ERRORS`.
 
 They include the `TimeoutError` of `asyncio.timeout`. A call that timed out may still have taken effect.
 """

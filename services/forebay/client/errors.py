@@ -15,7 +15,7 @@ class ArticleTooLargeError(ClientError):
     def __init__(self, number: int, size: int, limit: int) -> None:
         super().__init__(f"article {number} has {size} bytes, but gRPC allows {limit}: omit it, or send it over NNTP")
         self.number = number
-        """Number of articles offered before this one."""
+        """Zero-based index of the oversized article among the offered articles."""
         self.size = size
         self.limit = limit
 
@@ -87,7 +87,10 @@ class PublishDeniedError(NotStoredError, PermissionDeniedError):
 MESSAGE_FAULTS: dict[int, type[NotStoredError]] = {
     kind.code.value[0]: kind for kind in (InvalidMessageError, MissingExchangeError, PublishDeniedError)
 }
-"""The exception class for each gRPC status code with which the Store can refuse a message (`Confirm.code`)."""
+"""The exception class for each gRPC status code of a refusal (`Confirm.code`) that has its own class.
+
+Other codes result in a plain `NotStoredError`.
+"""
 
 
 def not_stored(count: int, confirm: store_pb2.Confirm, message_address: str = "", held: int = 0) -> NotStoredError:
@@ -100,9 +103,10 @@ def not_stored(count: int, confirm: store_pb2.Confirm, message_address: str = ""
 
 
 def with_fate(error: Exception, *, may_arrive: bool) -> Exception:
-    """Return a copy of a publisher's error for one unconfirmed message, with `may_arrive` set.
+    """Return a copy of a publisher's error that says whether one unconfirmed message may still be stored.
 
-    The copy's text also says whether that message was sent, and so may still be stored.
+    The copy has the attribute `may_arrive`, and its text says whether the message was sent. An error that is not a
+    `ForebayError` is returned unchanged.
     """
     if not isinstance(error, ForebayError):
         return error

@@ -112,7 +112,10 @@ Each entry has a regex for gRPC's error text, a reason code, and an explanation 
 
 
 def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
-    """Convert a failed gRPC call's error to a `ServiceError` that names the service's address and the likely cause."""
+    """Convert a failed gRPC call's error to a `ServiceError`.
+
+    If `channel` is given, the error has the service's address, and explains the cause if it is a recognized one.
+    """
     failure = from_rpc_error(error)
     if channel is None:
         return failure
@@ -138,10 +141,10 @@ def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
 
 
 def is_outage(error: AioRpcError) -> bool:
-    """Return whether a call failed because the service could not be reached.
+    """Return whether a call may have failed because the service could not be reached.
 
-    It returns False for an error that the service itself sent. It also returns False if a proxy refused the call with
-    HTTP status 401, 403 or 413.
+    It returns False for an error that the service itself sent, and for an unknown gRPC method. It also returns False if
+    a proxy refused the call with HTTP status 401, 403 or 413.
     """
     if is_from_service(error) or _lacks_method(error):
         return False
@@ -151,9 +154,10 @@ def is_outage(error: AioRpcError) -> bool:
 
 
 def is_proxy_refusal(error: AioRpcError) -> bool:
-    """Return whether a proxy has refused a call as too large, or reset it.
+    """Return whether a proxy has refused a gRPC call as too large, or has reset the call.
 
-    After the first response, a proxy can only reset the call, and cannot give a reason.
+    A reset counts because, once the call has had its first response, a proxy can no longer send a reason for refusing
+    it.
     """
     return _proxy_cause(error)[0] in (TOO_LARGE, RESET)
 
@@ -169,7 +173,7 @@ def _lacks_method(error: AioRpcError) -> bool:
 def _hides_outage(error: AioRpcError) -> bool:
     """Return whether an UNIMPLEMENTED or UNKNOWN error really means that the service is unreachable.
 
-    gRPC gives those codes to the HTTP statuses 404 and 500.
+    gRPC translates the HTTP status 404 to UNIMPLEMENTED, and 500 to UNKNOWN.
     """
     return error.code() in (StatusCode.UNIMPLEMENTED, StatusCode.UNKNOWN) and is_outage(error)
 

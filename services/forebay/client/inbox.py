@@ -29,7 +29,8 @@ class Inbox:
     def post(self, step: Callable[[T], None], argument: T) -> None:
         """Schedule the callback `step(argument)` on the event loop.
 
-        It runs before anything that the calling thread schedules later. `step` must not raise an exception.
+        Unless `hold` is in effect, it runs before anything that the calling thread schedules later. `step` must not
+        raise an exception.
         """
         self._steps.append((step, argument))
         if not self._wakeup:

@@ -37,7 +37,10 @@ class Resending:
 
     def __init__(self) -> None:
         self._backlog_end = 0
-        """The end (exclusive) of the sequence numbers that were unanswered when a proxy may have broken the stream."""
+        """The sequence number that follows the last message that may need resending in small, separate calls.
+
+        It is set when a stream fails with an error that a proxy's size limit may have caused.
+        """
         self._refused: Hashable = None
         """A key that identifies the message that a proxy refused most recently, to count repeated refusals."""
         self._refusals = 0
@@ -53,7 +56,7 @@ class Resending:
     def note_failure(self, error: AioRpcError, backlog_end: int) -> None:
         """Record that a gRPC call has failed, and whether a proxy's size limit may be the cause.
 
-        The messages with sequence numbers below `backlog_end` had no answer at that time.
+        `backlog_end` is the sequence number that follows the last unanswered message.
         """
         if may_be_cut(error):
             self._backlog_end = backlog_end
@@ -61,11 +64,10 @@ class Resending:
             self._refusals = 0
 
     def refusal(self, error: AioRpcError | None, message: Hashable, size: int) -> str:
-        """Count a proxy's consecutive refusals of `message`, and return the reason to give the message up, if any.
+        """Count a proxy's consecutive refusals of `message`, and return an error text once there are too many.
 
-        `error` is the result of a gRPC call that carried only this message, or padding of its size. A reason is
-        returned once the proxy has refused the message too often. Until then the result is an empty string, and the
-        caller should send the message again.
+        `error` comes from a gRPC call that carried only this message, or padding of its size. If this method returns an
+        empty string, the caller should send the message again. Otherwise the caller should fail the message.
         """
         if error is None or not may_be_too_large(size) or not is_proxy_refusal(error):
             self._refusals = 0

@@ -26,13 +26,13 @@ from forebay.util.library_log import LibraryLogger
 RETRYABLE_CODES = frozenset(
     {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.CANCELLED}
 )
-"""Status codes of a service that is unavailable, full or shutting down."""
+"""The gRPC status codes after which a client retries, because the service is unavailable, full or shutting down."""
 
 log = LibraryLogger(__name__)
 
 
 class StreamRetry:
-    """Backoff state of one stream."""
+    """Decides whether a client retries a failed gRPC stream, and waits for the backoff delay between attempts."""
 
     def __init__(
         self,
@@ -59,7 +59,7 @@ class StreamRetry:
         self.ages = StreamAges()
         self._opened_at = clock.monotonic()
         self._failure: ServiceError | None = None
-        """The stream's most recent error, or None if the stream has made progress since then."""
+        """The error that caused the latest wait before a retry. It is reset to None when the stream makes progress."""
         self._channel: ClientChannel | None = None
         """The channel on which this stream has recorded its latest error, or None.
 
@@ -94,9 +94,9 @@ class StreamRetry:
     ) -> None:
         """Wait for the backoff delay after a failed attempt to run the stream.
 
-        Raises `ServiceError` if the error is permanent or the retry timeout has passed. With `retry`, every error
-        counts as temporary. Set `led` if the error redirected the client to another address. A redirect is followed
-        without a delay, unless the previous attempt was also redirected.
+        Raises `ServiceError` if the error is permanent, or if the delay would end after the retry timeout. With
+        `retry`, every error counts as temporary. Set `led` if the error redirected the client to another address. A
+        redirect is followed without a delay, but the delay is never skipped twice in a row.
         """
         if is_cancelled():  # as with `cancellable`
             raise cancellation() from error
@@ -142,8 +142,9 @@ def is_temporary(error: AioRpcError, *, has_worked: bool) -> bool:
 
 
 def is_transport_error(code: grpc.StatusCode, failure: ServiceError) -> bool:
-    """Return whether an INTERNAL error comes from gRPC itself. A service's own always has an error ID.
+    """Return whether an error has the status INTERNAL and comes from gRPC itself, not from the service.
 
-    gRPC also reports INTERNAL in place of the service's status if that arrives during a write.
+    An INTERNAL error from a service always has an error ID. gRPC also reports INTERNAL in place of the service's real
+    status if that status arrives during a write.
     """
     return code is grpc.StatusCode.INTERNAL and "error_id" not in failure.facts

@@ -26,10 +26,10 @@ PODS = "FOREBAY_PODS"
 Its value is a comma-separated list of `NAME@HOST:PORT`. NAME is the name of the ConduitNode's Kubernetes Service.
 """
 VIRTUAL_HOST = "FOREBAY_DEFAULT_VIRTUAL_HOST"
-"""The key under which a Secret names the client's default virtual host.
+"""The Secret key, or environment variable, that holds the client's default virtual host.
 
-The key can become an environment variable. It therefore differs from FOREBAY_VIRTUAL_HOST, which sets an option of the
-`forebay store` command and would change that command's output.
+The name deliberately differs from FOREBAY_VIRTUAL_HOST. That variable sets an option of the `forebay store` command, so
+a Secret loaded into the environment would change the command's output.
 """
 PEM_VARIABLES = {CHAIN: "FOREBAY_TLS_CRT", KEY: "FOREBAY_TLS_KEY", AUTHORITIES: "FOREBAY_CA_CRT"}
 SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 only a private directory in it is used
@@ -38,9 +38,10 @@ SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 only a private directory in it is
 It is in memory, and writable even in a container with a read-only root file system.
 """
 WARNING_PERIOD = timedelta(days=29)
-"""How long before a certificate from environment variables expires the client starts to log warnings.
+"""Remaining lifetime of a client certificate below which the client logs warnings about its expiry.
 
-By then, the operator has written a renewed certificate to the Secret, so restarting the client solves the problem.
+This applies to a certificate from environment variables. By then, the operator has written a renewed certificate to the
+Secret, so restarting the client solves the problem.
 """
 
 log = LibraryLogger(__name__)
@@ -68,8 +69,8 @@ class _TeamEndpoint(Endpoint):
 def choose_host(endpoint: Endpoint, username: str | None, virtual_host: str | None) -> str | None:
     """Return the virtual host that a Store client should use.
 
-    If the caller gave neither a virtual host nor a user name, it is the one in the client's Secret. Otherwise it is
-    `virtual_host`.
+    If the caller gave neither a virtual host nor a user name, it is the one that the client's Secret names, if any.
+    Otherwise it is `virtual_host`.
     """
     if isinstance(endpoint, _TeamEndpoint) and username is None and virtual_host is None:
         return ImpliedHost(endpoint.virtual_host)
@@ -174,9 +175,10 @@ def _read_mount(mount: Path, keys: Iterable[str]) -> Mapping[str, str]:
 
 
 def _save(files: Mapping[str, str]) -> Path:
-    """Write certificate files to a private directory and return it, because `ssl` loads keys only from files.
+    """Write certificate files to a private directory, and return the directory's path.
 
-    It is named after its content and never removed, so forked, restarted and unpickled clients share one copy.
+    This is needed because `ssl` loads keys only from files. The directory is named after its content and never removed,
+    so forked, restarted and unpickled clients share one copy.
     """
     user = os.geteuid() if hasattr(os, "geteuid") else 0
     digest = hashlib.sha256(repr((user, files)).encode()).hexdigest()[:32]

@@ -12,7 +12,8 @@ UNREACHABLE = "unreachable"
 def state_of(status: pb.GetStatusResponse) -> str:
     """Return whether a service is ready, degraded or not ready, according to its status response.
 
-    Any degradation or rejected resource makes it degraded. Warnings do not.
+    A service that reports itself as ready counts as degraded if it has any degradation or rejected resource. Warnings
+    have no effect.
     """
     if not status.ready:
         return NOT_READY

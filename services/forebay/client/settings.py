@@ -22,7 +22,10 @@ class OfferSettings:
     batch_bytes: int = MEBIBYTE
     """Size in bytes at which a batch is sent."""
     window_bytes: int = 16 * MEBIBYTE
-    """Bytes of articles without a verdict above which sending waits. They are kept to be resent after a disconnect."""
+    """Bytes of sent articles that may await the outfeed's response before sending pauses.
+
+    These articles are kept, so that they can be resent after a disconnect.
+    """
     article_bytes: int = 16 * MEBIBYTE - 64 * KIBIBYTE
     """Maximum article size in bytes, which must fit in a gRPC message."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 10.0))
@@ -63,9 +66,12 @@ class PublishSettings:
     forwarding: bool = False
     """Whether the publisher forwards messages from a source that keeps them until they are confirmed.
 
-    If so, the Store also confirms a message that nothing stores, provided that it is addressed to a connected MQTT
-    subscriber. An unrouted or refused message is not passed to subscribers that store nothing, because the publisher
-    will send it again.
+    If so, the Store confirms a message that is addressed to a connected MQTT subscriber, even if it is not stored
+    anywhere. A message counts as addressed if the subscriber's filter has no wildcard, or if a level of the topic is
+    its client ID or device name.
+
+    If a message is unrouted or refused, the Store does not pass it to subscribers whose messages are not stored,
+    because the publisher will send it again.
     """
 
     if TYPE_CHECKING:

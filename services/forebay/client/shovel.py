@@ -15,10 +15,9 @@ They give the reason for the failure, the shovel's name and the message's origin
 HOPS_HEADER = "x-shovel-hops"
 """The number of Shovels that a message has passed."""
 BACKLOG_UNKNOWN = frozenset({pb.SHOVEL_STATE_STARTING, pb.SHOVEL_STATE_PAUSED})
-"""The shovel states in which the size of the source's backlog is unknown.
+"""The shovel states in which the size of the source's backlog counts as unknown.
 
-In these states the shovel has not polled its source. It reports 0 for its backlog and lag, but those values are
-placeholders.
+In these states the shovel may not have polled its source, so a backlog or lag of 0 can be a placeholder.
 """
 
 

@@ -22,7 +22,7 @@ class StreamAges:
         self._ages: deque[float] = deque(maxlen=REPEATS)
 
     def add(self, seconds: float) -> None:
-        """Record the lifetime in seconds of a gRPC stream that worked and then broke."""
+        """Record the lifetime in seconds of a gRPC stream that has failed."""
         self._ages.append(seconds)
 
     def hint(self) -> dict[str, str]:

@@ -23,7 +23,7 @@ class Destination:
 
 
 def is_url(address: object) -> bool:
-    """Return whether a client's address has a scheme."""
+    """Return whether `address` is a URL, such as `grpc://host:port`. A `unix:` address does not count as one."""
     return isinstance(address, str) and "://" in address and not address.startswith("unix:")
 
 

@@ -56,7 +56,7 @@ class BridgeCounters:
     away: int = 0
     """Number of conduit samples dropped because zenoh was disconnected, or because the bridge was stopping."""
     refused: int = 0
-    """Number of samples from zenoh that were dropped because they were too large for the conduit peers."""
+    """Number of samples from zenoh that could not be written to the conduit peers, usually for being too large."""
     deleted: int = 0
     """Number of zenoh delete messages that were dropped, because the conduit protocol has no deletions."""
     unmatched: int = 0
@@ -64,12 +64,12 @@ class BridgeCounters:
     lost: int = 0
     """Number of samples from zenoh that were lost on the way to a conduit peer.
 
-    The peer had not accepted them when it closed or its session ended.
+    For example, the peer had not acknowledged them when it closed or its session ended.
     """
 
     @property
     def dropped(self) -> int:
-        """Samples that were dropped or lost."""
+        """Total number of samples that the bridge has dropped or lost, in both directions."""
         return self.unnamed + self.away + self.refused + self.deleted + self.lost
 
 
@@ -129,7 +129,10 @@ class Bridge:
                         await self._drop_rest(subscription)
 
     def stop(self) -> None:
-        """Make `run` forward the samples that the bridge has already received, and then return."""
+        """Make `run` forward the conduit samples that the bridge has already received, and then return.
+
+        `run` waits for that for at most the node's `close_timeout`.
+        """
         self._stopping.set()
 
     async def _until_stopped(self) -> None:
@@ -150,7 +153,7 @@ class Bridge:
         self.counters.lost += loss.count
 
     async def _forward_to_zenoh(self, delivery: Delivery) -> None:
-        """Publish a batch of conduit samples to zenoh.
+        """Publish a batch of conduit samples to zenoh, unless it came from a bridge of the same conduit network.
 
         If zenoh is not connected, the samples are dropped, so that conduit publishers are not blocked.
         """

@@ -20,7 +20,7 @@ class KeyMapper:
         self._prefix = f"{prefix}/" if prefix else ""
 
     def to_key(self, uri: str) -> str | None:
-        """Return the key of a URI, or None for a pattern."""
+        """Convert a conduit URI to a zenoh key. Returns None if `uri` is a pattern."""
         return None if is_pattern(uri) else self._prefix + uri[1:]
 
     def to_uri(self, key: str) -> str | None:

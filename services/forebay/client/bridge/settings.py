@@ -24,10 +24,10 @@ class BridgeSettings:
     """The patterns that a bridge forwards, and their mapping to zenoh keys."""
 
     network: str = "conduit"
-    """Name of the conduit network.
+    """Name of the conduit network that this bridge connects to zenoh.
 
-    Bridges with the same name ignore each other's samples, so networks that communicate through zenoh need different
-    names.
+    Bridges with the same network name ignore each other's samples. Two conduit networks therefore need different names
+    to exchange samples through zenoh.
     """
     outward: tuple[str, ...] = EVERYTHING
     """URI patterns to forward to zenoh. They must not overlap."""
@@ -38,7 +38,10 @@ class BridgeSettings:
     conduit: int = 0
     """The number of the conduit (an ordered channel for samples) on which the bridge publishes zenoh's samples."""
     waiting_samples: int = 16384
-    """Maximum zenoh samples queued per pattern before zenoh is blocked."""
+    """Maximum number of samples from zenoh that wait to be forwarded, for each pattern in `inward`.
+
+    At this limit, the bridge blocks zenoh.
+    """
 
     def __post_init__(self) -> None:
         _wrap_strings(self, "outward", "inward")

@@ -157,7 +157,10 @@ def configuration(settings: ZenohSettings) -> zenoh.Config:
 
 
 def _received(subscriber: zenoh.Subscriber[zenoh.handlers.Handler[zenoh.Sample]]) -> list[zenoh.Sample]:
-    """Wait for a sample and return up to `MAX_BATCH` of them, or an empty list once the session is closed."""
+    """Wait for samples from a zenoh subscriber, and return up to `MAX_BATCH` of them.
+
+    The list is empty once the session is closed.
+    """
     batch: list[zenoh.Sample] = []
     with suppress(zenoh.ZError):
         batch.append(subscriber.recv())

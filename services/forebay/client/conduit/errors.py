@@ -38,7 +38,10 @@ class ExpiredError(ConduitError):
 
 
 class SpillFullError(ConduitError):
-    """The publisher's in-memory spill buffer is full. No sample of the write was accepted."""
+    """Raised when a publisher's in-memory overflow buffer is full, with `Congestion.SPILL`.
+
+    No sample of the write was accepted.
+    """
 
     @renamed(octets="size")
     def __init__(self, size: int, limit: int) -> None:

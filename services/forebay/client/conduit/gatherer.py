@@ -15,9 +15,9 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 MAX_SECONDS = 0.001
-"""Time limit in seconds for combining a publisher's small writes.
+"""Time limit in seconds for combining a publisher's small writes into one.
 
-Two writes are combined only if they are less than this far apart. The buffer also accepts samples for only this long.
+Buffering starts if two writes are less than this far apart. The buffer then accepts samples for this long.
 """
 MAX_SAMPLE_BYTES = 512
 """Size in bytes of the largest sample that is buffered to be written together with others.
@@ -72,7 +72,7 @@ class Gatherer:
         return publisher == self._publisher and bool(self._samples)
 
     def written(self, publisher: int, *, in_burst: bool) -> None:
-        """Record that a publisher has written samples without this buffer.
+        """Record a write that a publisher has made directly, bypassing this buffer.
 
         If the publisher is writing in quick succession, start buffering its next writes.
         """

@@ -91,7 +91,10 @@ class NodeListener(Listener):
         )
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
-        """Report a declaration event, and log the refusal of one of this node's declarations."""
+        """Pass a declaration event, such as a peer's new subscriber, to the application's `on_declaration` callback.
+
+        A warning is logged if one of this node's own declarations was refused.
+        """
         if not event.peer_id and event.change in {DeclarationChange.REFUSED, DeclarationChange.CONFLICT}:
             log.warning("a declaration was refused", uri=event.uri or str(event.rid), reason=event.reason)
         if self._on_declaration:
@@ -101,7 +104,7 @@ class NodeListener(Listener):
         self.changes.wake()
 
     def delivery_failed(self, loss: DeliveryLoss) -> None:
-        """Count and log samples that a peer never acknowledged, and pass the loss to the `on_loss` callback."""
+        """Count and log reliable samples that were lost, and pass the loss to the `on_loss` callback."""
         self.lost += loss.count
         self.reason = loss.reason
         if loss.publisher in self._publishers:

@@ -119,12 +119,15 @@ class Node:
         """Internal: the buffer in which `Publisher` combines consecutive small writes."""
         self._runtime.engine.prepare = self._runtime.participant.prepare = self.gatherer.flush
         self._subscriptions: WeakKeyDictionary[Subscription, Callable[[], object]] = WeakKeyDictionary()
-        """All subscriptions, even closed ones, each with a function that warns of its unread samples."""
+        """Maps each subscription, open or closed, to a function that warns of its unread samples.
+
+        The keys are weak references, so an entry disappears when its subscription is garbage collected.
+        """
         self._callbacks = Callbacks()
         self._open = False
 
     async def __aenter__(self) -> Self:
-        """Open the sockets and start scouting.
+        """Open the node's sockets, and start discovering peers.
 
         Raises:
             OSError: A port is in use. Without `wait_for_network`, also if a listen address or the group's interface
@@ -143,10 +146,13 @@ class Node:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Deliver what was written, notify the peers, end all subscriptions and close the sockets.
+        """Close the node: deliver the written samples, notify the peers, end all subscriptions and close the sockets.
 
-        If the block has succeeded, callbacks first finish the samples that the node has acknowledged.
-        Samples that are unacknowledged after `close_timeout` are reported as lost. A cancelled task does not wait.
+        If the `async with` block succeeded, the subscription callbacks first finish handling the samples that the node
+        has acknowledged.
+
+        Written samples that are still unacknowledged after `close_timeout` are reported as lost. If the task was
+        cancelled, the node closes without waiting.
         """
         deadline = time.monotonic() + self.settings.close_timeout
         events_deadline = -inf
@@ -164,7 +170,10 @@ class Node:
             await clean_up(self._close(events_deadline))
 
     def stop_intake(self) -> None:
-        """Stop accepting samples from peers. The sending peers report the refused samples as lost. Internal."""
+        """Stop accepting samples from peers. Internal.
+
+        Sending peers that support loss reports, as Forebay nodes do, report the refused reliable samples as lost.
+        """
         self._runtime.core.reception.is_closing = True
 
     async def finish_callbacks(self) -> None:
@@ -253,7 +262,10 @@ class Node:
 
     @property
     def lost_samples(self) -> int:
-        """Number of reliable samples that were given up without an acknowledgement, counted once per peer."""
+        """Number of reliable samples that the node stopped trying to deliver before a peer acknowledged them.
+
+        A sample counts once for each peer that missed it.
+        """
         return self._listener.lost
 
     @property
@@ -513,7 +525,8 @@ class Node:
     async def pause(self, number: int) -> None:
         """Let other tasks run between two writes of a publisher.
 
-        If a low-latency peer is falling behind, also wait briefly for it. Internal: use `Publisher.write`.
+        If a peer with a short network delay is falling behind, also wait briefly for it to catch up. Internal: use
+        `Publisher.write`.
         """
         await self._runtime.engine.pause(number)
 

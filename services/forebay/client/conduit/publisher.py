@@ -34,8 +34,8 @@ It applies even if the send window has space.
 BYTES_PER_YIELD = 256 << 10
 """Number of written bytes after which a publisher yields to the event loop.
 
-This applies to a publisher that blocks on a full send window without a deadline. Its writes return without waiting as
-long as the network keeps up, so other tasks would not get to run.
+It applies only to a publisher with `Congestion.BLOCK` and no deadline. Without it, other tasks would not get to run for
+as long as the network keeps up, because the writes would never have to wait.
 """
 UNSPILL_BATCH = 256
 """Number of samples moved at a time from a publisher's in-memory overflow buffer to its send window."""
@@ -73,7 +73,10 @@ class Writer(Protocol):
         """Wait until none of the samples in `write` is still waiting for space in the send window."""
 
     async def pause(self, number: int) -> None:
-        """Yield to the event loop, and wait briefly if a low-latency peer is falling behind the publisher."""
+        """Yield to the event loop between two writes of a publisher.
+
+        If a peer with a short network delay is falling behind, also wait briefly for it to catch up.
+        """
 
     async def discovered(self, congestion: Congestion, deadline: float) -> None:
         """If the node has only just opened, wait until it has learned which subscriptions its peers have."""
@@ -115,7 +118,11 @@ class Publisher:
         self.unmatched = 0
         """Number of published samples that reached no subscriber."""
         self.lost_samples = 0
-        """Number of reliable samples that a subscribing peer had not confirmed when it closed or its session ended."""
+        """Number of samples that the node stopped trying to deliver before they were acknowledged.
+
+        This happens if a subscribing peer closes or its session ends, or if samples are discarded from the publisher's
+        overflow buffer.
+        """
         self._writer = writer
         self._gatherer = writer.gatherer
         self._congestion = congestion

@@ -30,7 +30,10 @@ class ConduitNodeSettings:
     """
 
     listen: str = DEFAULT_LISTEN
-    """UDP endpoint to bind; port 0 picks a free port. The default includes IPv6 if one of `peers` may need it."""
+    """UDP endpoint to bind; port 0 picks a free port.
+
+    With the default value, the node also binds IPv6 if one of `peers` may need it, unless `group` is set.
+    """
     group: str | None = None
     """The multicast group's address, such as `udp/239.255.0.1:7447`. If None, samples go to each peer by unicast."""
     interface: str = "0.0.0.0"  # noqa: S104 the kernel picks the interface
@@ -40,7 +43,10 @@ class ConduitNodeSettings:
     peers: tuple[str, ...] = ()
     """Endpoints of the peers to connect to. Host names are resolved periodically, to all of their addresses."""
     resolve_interval: float = 30.0
-    """Time between DNS lookups, and the timeout of each."""
+    """Seconds between DNS lookups of the host names in `peers`. A failed lookup is repeated sooner.
+
+    It is also the timeout of each lookup.
+    """
     lease: float = 5.0
     """Time that peers consider this node alive after its last datagram."""
     scout_interval: float = 3.0
@@ -48,7 +54,10 @@ class ConduitNodeSettings:
     max_peers: int = 256
     """Maximum number of peers."""
     peer_id: bytes = b""
-    """This node's ID, 1 to 16 bytes. If empty, a random ID is used. A device with its own key must use its name."""
+    """This node's ID, 1 to 16 bytes. If empty, a random ID is used.
+
+    A device that authenticates with its own key must use its device name as the ID.
+    """
     conduits: tuple[ConduitSettings, ...] = (ConduitSettings(), ConduitSettings())
     """Settings of the multicast conduits, indexed by conduit number.
 

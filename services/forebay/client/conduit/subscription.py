@@ -45,7 +45,7 @@ class Subscription:
         admits: Callable[[], bool] | None = None,
         max_bytes: float = inf,
     ) -> None:
-        """Create a subscription whose queue holds up to `limit` samples and `max_bytes` bytes.
+        """Create a subscription whose queue is full once it has reached `limit` samples or `max_bytes` bytes.
 
         `forget` is called when the subscription closes. `admits` is an optional function that returns whether the next
         delivery may be passed to the application now. It implements the `guard` argument of `Node.subscribe`.
@@ -81,9 +81,9 @@ class Subscription:
         return len(payloads)
 
     def watch_unread(self, uri: str) -> Callable[[], object]:
-        """Return a function that logs a warning if the subscription has unread samples.
+        """Return a finalizer that logs a warning if the subscription has unread samples.
 
-        The function also runs when the subscription is garbage-collected, but at most once in total. Internal.
+        The finalizer runs at most once: when it is called, or when the subscription is garbage-collected. Internal.
         """
         return finalize(self, _warn_of_unread, uri, self._waiting)
 

@@ -72,7 +72,8 @@ class Attachment:
         self._undoing: set[asyncio.Future[Any]] = set()
         """Background tasks that each undo a declaration, because the call that made it was cancelled.
 
-        A new declaration waits for these tasks, so that it cannot conflict with one that is being undone.
+        A new declaration waits for these tasks, so that it cannot conflict with one that is being undone. Resource
+        declarations use `_undoing_resources` instead.
         """
         self._undoing_resources: set[asyncio.Future[Any]] = set()
         """Background tasks that each undo a resource declaration, because the call that made it was cancelled.
@@ -199,7 +200,7 @@ class Attachment:
         return pb.DeclareResourceResponse(declaration=handle, rid=declared.answer.rid)
 
     async def selection(self, pattern: str, *, globally: bool = False) -> pb.DeclareSelectionResponse:
-        """Bind an ID to a URI pattern.
+        """Declare a selection, which is a numeric ID that stands for a URI pattern.
 
         Args:
             pattern: A pattern such as `/plant/*/temp`.

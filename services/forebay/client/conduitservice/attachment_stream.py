@@ -50,10 +50,10 @@ class Redeclarable(Protocol):
     """A declaration, such as a publisher or subscriber, that is made again after the client reconnects to the node."""
 
     writes: bool
-    """Whether this declaration sends samples, as a publisher does.
+    """Whether this declaration sends data, as a publisher or a liveliness token does.
 
-    After a reconnect, the client declares its subscribers first and its senders afterward. The subscribers then receive
-    even the first samples.
+    After a reconnect, such declarations are repeated after the subscribers, so that the subscribers miss none of their
+    samples. The attribute `last` takes precedence over this order.
     """
     last: bool
     """Whether this declaration must be repeated after all others when the client reconnects.
@@ -68,7 +68,7 @@ class Redeclarable(Protocol):
 
     @property
     def over(self) -> bool:
-        """Whether the declaration is closed, so that it must not be made again after a reconnect."""
+        """Whether the declaration is closed or has failed, so that it must not be made again after a reconnect."""
         ...
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
@@ -122,7 +122,7 @@ class AttachmentStream:
         self._attached = asyncio.Event()
         self._events: deque[pb.DeclarationEvent] = deque(maxlen=MAX_EVENTS)
         self._missed = 0
-        """Number of declaration events that were dropped because the application read them too late.
+        """Number of declaration events that the node or this client has dropped because they were read too late.
 
         It is reset whenever a warning reports them.
         """
@@ -200,7 +200,7 @@ class AttachmentStream:
     async def events(self) -> AsyncIterator[pb.DeclarationEvent]:
         """Yield the node's events about declarations, such as the refusal of a resource.
 
-        Raises `ServiceError` or `ClosedError` when the client's session ends.
+        Raises `ServiceError` or `ClosedError` once the client's session has ended permanently.
         """
         while True:
             while self._events:

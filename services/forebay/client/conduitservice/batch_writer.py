@@ -53,9 +53,9 @@ class Batch:
         self.resends = 0
         """How often the batch was written again after a reconnect."""
         self.was_cut = False
-        """Whether a proxy's size limit may have broken the Publish stream at this batch.
+        """Whether this batch is suspected of having broken the Publish stream by exceeding a proxy's size limit.
 
-        It is set on the oldest batch that the node had not answered at that time.
+        It is set on the oldest batch that had no result when the stream broke.
         """
 
     def settle(self, result: PublishResult) -> None:
@@ -97,7 +97,10 @@ class BatchWriter:
         Each key is a future that completes when its batch has been written.
         """
         self._pending: deque[Batch] = deque()
-        """The sample batches that were written to the stream and still await the node's result, oldest first."""
+        """The sample batches that were written to the stream and still await the node's result, oldest first.
+
+        Heartbeats and the stream's opening request appear here as empty batches.
+        """
         self._opening: Batch | None = None
         """An empty batch that represents the first request of the Publish stream.
 
@@ -154,7 +157,8 @@ class BatchWriter:
     async def send(self, request: pb.PublishRequest) -> Batch:
         """Queue a publish request, and return its `Batch` once the request is written to the stream.
 
-        If this call is cancelled before the write begins, the request is never sent.
+        A request that is too large for gRPC is not sent, and its `Batch` is returned at once with an error as its
+        result. If this call is cancelled before the write begins, the request is never sent.
         """
         if self.error:
             raise self.error
@@ -208,9 +212,9 @@ class BatchWriter:
                     _wake(callers)
 
     def _take_waiting(self) -> dict[asyncio.Future[None], pb.PublishRequest]:
-        """Take as many unwritten batches as fit into one request, and mark them as awaiting a result.
+        """Remove as many batches from the send queue as fit into one request, and mark them as awaiting a result.
 
-        Returns their requests by the futures that their callers await.
+        Returns each batch's request, keyed by the future on which its caller waits for the write.
         """
         callers: dict[asyncio.Future[None], pb.PublishRequest] = {}
         size = 0
@@ -264,7 +268,7 @@ class BatchWriter:
         return next((batch for batch in self._pending if batch.request.samples), None)
 
     async def _give_up_if_refused(self) -> None:
-        """Fail the oldest pending batch as too large, if a proxy keeps refusing calls of its size."""
+        """Fail the oldest unanswered batch as too large, if a proxy keeps refusing gRPC requests of its size."""
         batch = self._oldest_batch()
         channel = channel_of(self._stub)
         if batch is None or channel is None or not batch.was_cut or not may_be_too_large(batch.size_bytes):

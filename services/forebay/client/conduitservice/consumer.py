@@ -47,7 +47,7 @@ class DurableDelivery(NamedTuple):
     The remaining samples are numbered consecutively. Later deliveries have higher numbers.
     """
     peer_id: bytes
-    """The publishing peer."""
+    """ID of the peer that published the samples."""
     rid: int
     uri: str
     """The URI under which the samples were published. Empty if no URI is defined for their resource ID."""
@@ -82,7 +82,10 @@ class Consumer:
         self.incarnation = ""
         """The random ID of the durable subscription. It changes if the subscription is deleted and created again."""
         self.dropped = 0
-        """Samples that the subscription has dropped since it was created, as of the latest delivery."""
+        """Number of samples that the durable subscription has dropped since it was created.
+
+        The count is updated with each response from the node.
+        """
         self._stub = stub
         self._pods = pods
         self._request = pb.ConsumeRequest(name=name, prefetch=prefetch, max_response_bytes=LARGE_MESSAGE_LIMIT)
@@ -154,7 +157,10 @@ class Consumer:
         return self._waiting.popleft()
 
     def stop(self) -> None:
-        """End the iteration, from the event loop's thread. `ack` keeps working until the consumer is closed."""
+        """Stop iterating over this consumer's deliveries. Call this on the event loop's thread.
+
+        `ack` keeps working until the consumer is closed.
+        """
         self._stopped = True
         if self._reading:
             self._reading.cancel()

@@ -64,7 +64,8 @@ class _MergedBatch:
 class BatchMerger:
     """Merges the samples of a publisher's small `send` calls into larger batches.
 
-    A batch accepts further calls until it is full, or until the batch before it has been written.
+    A batch accepts further calls until it is full, or until the batch before it has been written. A call that is too
+    large to be merged also ends the current batch.
     """
 
     def __init__(self, send: Send, ready: asyncio.Event) -> None:

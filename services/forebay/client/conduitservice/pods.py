@@ -97,7 +97,10 @@ _Survey = Callable[[Sequence[ClientChannel], Question], Awaitable[list[_Answer]]
 
 
 def stub_of(channel: ClientChannel) -> ConduitServiceStub:
-    """Return a stub that may be kept for long, because it always uses the channel's current certificates."""
+    """Return a ConduitService stub for `channel`.
+
+    The stub always uses the channel's current TLS certificates, so it can be kept for a long time.
+    """
     return cast("ConduitServiceStub", CurrentStub(channel, ConduitServiceStub))
 
 
@@ -126,8 +129,10 @@ class Pods:
     async def locate(self, name: str, purpose: Purpose) -> list[ClientChannel]:
         """Return channels to the pods that have the durable subscription `name`.
 
-        Pods where it has no consumer come first. If no pod has it, return the channel to pod 0. If the client calls
-        only the Service's address, return the channel to the Service.
+        Pods on which the subscription has no consumer come first. If all pods report that they do not have it, the
+        result is the channel to pod 0. If this client does not call pods directly, the result is the channel to their
+        Kubernetes Service. If access rules forbid the search, it is the channel to pod 0 for `Purpose.CREATE`, and to
+        the Service otherwise.
         """
         return await self._locate(name, purpose, _ask_all if purpose is Purpose.DELETE else _search)
 
@@ -135,7 +140,8 @@ class Pods:
         """Yield a channel to each pod that has a durable subscription named `name`.
 
         The pods that answer quickly come first. Slower pods are waited for only if the caller keeps iterating, which it
-        does when the subscriptions found so far already have consumers.
+        does when the subscriptions found so far already have consumers. If no such pod is found, this yields the
+        channel to pod 0 or to the Service, as `locate` does.
         """
         prompt = await self._locate(name, Purpose.CONSUME, _search)
         for channel in prompt:
@@ -157,7 +163,7 @@ class Pods:
     async def subscriptions(self) -> list[pb.SubscriptionStatus] | None:
         """Return the durable subscriptions of all pods, sorted by name.
 
-        Returns None if the client calls only the Service's address, and not individual pods.
+        Returns None if this client calls only the ConduitNode's Kubernetes Service, and not individual pods.
         """
         request = pb.ListSubscriptionsRequest()
         answers = await self._ask_pods(lambda stub: stub.ListSubscriptions(request, timeout=ANSWER_SECONDS), _ask_all)
@@ -175,7 +181,8 @@ class Pods:
     def pod_after_scaling(self, channel: ClientChannel | None, error: ServiceError) -> ClientChannel | None:
         """Return a channel to pod 0 if `error` shows that the node has scaled up from one pod to several.
 
-        This applies only to a call that went through the Kubernetes Service. Otherwise, return None.
+        This applies only to a call that went through the Kubernetes Service. The result is None for other calls, if no
+        pod address is known, or if the client has ever fallen back to the Service because no pod was reachable.
         """
         is_service_only = self._service_only_until > -math.inf
         if channel is not self._service or _replicas_in(error) < 2 or is_service_only:
@@ -217,7 +224,7 @@ class Pods:
     async def _ask_pods(self, question: Question, ask: _Survey) -> list[_Answer]:
         """Make the same gRPC call to each pod, and return their answers.
 
-        The list is empty if the client calls only the Service's address, and not individual pods.
+        The list is empty if this client calls only the ConduitNode's Kubernetes Service, and not individual pods.
         """
         if time.monotonic() < self._service_only_until:
             return []
@@ -255,10 +262,10 @@ def _replicas_in(error: ServiceError) -> int:
 
 
 def _without_removed(answers: list[_Answer]) -> list[_Answer]:
-    """Return the pods' answers to a query, without those of the pods that a scale-down has deleted.
+    """Return `answers` without those of the pods that a scale-down has deleted.
 
-    `answers` is in pod order. A pod at the end counts as deleted if it is unreachable and lies beyond the replica
-    count. The reachable pods report that count.
+    `answers` has one entry per pod, in pod order. Trailing entries are removed if their pods are unreachable and beyond
+    the replica count that the other pods report.
     """
     replicas = max((answer.replicas for answer in answers), default=0) or len(answers)
     while len(answers) > replicas and not answers[-1].is_reached:

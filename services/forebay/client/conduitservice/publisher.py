@@ -241,8 +241,8 @@ class Publisher:
     ) -> pb.DrainPublisherResponse:
         """Ask the node whether the `count` samples that start at `position` were delivered, and return its response.
 
-        The node cannot tell yet if a subscribing peer has stopped responding, but may still resume its session. In that
-        case, this method keeps asking.
+        The outcome can depend on a subscribing peer that has stopped responding, but may still resume its session. In
+        that case, this method keeps asking for as long as the client's own session with the node lasts.
         """
         drains = self._skipping_drains if call.skip_suspended else self._reporting_drains
         while (judged := await drains.outcome(position, count)).waiting and self.client == client:
@@ -289,10 +289,10 @@ class Publisher:
             raise SamplesLostError(self._reported_losses - reported, "a subscriber was away, or the attachment ended")
 
     async def close(self) -> None:
-        """Wait up to five seconds for the outcomes of the batches in flight, and undeclare the publisher.
+        """Close the publisher, after waiting up to five seconds for the outcomes of the batches in flight.
 
-        The samples that remain are logged, and their futures raise `ClosedError`. It does not wait for outcomes while
-        the caller is handling an error or a cancellation.
+        Samples that still have no outcome are logged, and their futures raise `ClosedError`. The method does not wait
+        for outcomes while the caller is handling an error or a cancellation.
         """
         has_succeeded = is_successful(sys.exception())
         async with cleaning_up(self.withdraw):
@@ -305,9 +305,9 @@ class Publisher:
                 self._give_up()
 
     async def finish(self) -> None:
-        """Wait until every sample batch submitted so far has an outcome.
+        """Wait until every `send` or `publish` call made so far has an outcome.
 
-        Batches whose callers were cancelled are skipped. Internal.
+        Calls that were cancelled are skipped. Internal.
         """
         if outcomes := self._open_calls():
             await asyncio.wait(outcomes)
@@ -375,9 +375,9 @@ class Publisher:
             raise self._writer.error
 
     async def _await_audience(self, call: DeliverCall) -> bool:
-        """Wait until a `deliver` call's samples have a subscriber.
+        """Wait until nothing prevents the delivery of a `deliver` call's samples, such as a missing subscriber.
 
-        Returns False if it had to wait or the node has restarted, so that the caller checks again.
+        Returns False if it had to wait or the client has reconnected to the node, so that the caller checks again.
         """
         client = self.client
         has_waited = False

@@ -18,7 +18,10 @@ class SampleCounter:
 
     def __init__(self) -> None:
         self.accepted = 0
-        """Number of this publisher's samples that the node has accepted, not counting those without a subscriber."""
+        """Number of this publisher's samples that the node has accepted.
+
+        Samples that already had no subscriber when the node accepted them are not counted.
+        """
         self.unmatched = 0
         """Number of samples that the node accepted, but that reached no subscriber."""
         self.lost = 0
@@ -48,7 +51,7 @@ class SampleCounter:
         self._confirmed_positions = range(0)
 
     def record_response(self, response: pb.PublishResponse) -> None:
-        """Count a response of the Publish stream."""
+        """Update the sample counts from one response of the Publish stream."""
         self._record_lost(response.lost)
         for result in response.results:
             self.accepted += result.accepted - result.unmatched
@@ -62,9 +65,9 @@ class SampleCounter:
             self.record_drain(response.drained, self.accepted - (self._next_position - stop))
 
     def record_drain(self, response: pb.DrainPublisherResponse, accepted: int) -> None:
-        """Update the counts from a DrainPublisher response.
+        """Update the sample counts from the response to DrainPublisher, the call that asks for delivery outcomes.
 
-        `accepted` is the total of accepted samples at the time of the request.
+        `accepted` is the number of samples that the node had accepted when the call was made.
         """
         self._record_lost(response.lost)
         if response.discarded > self._discarded:

@@ -20,13 +20,13 @@ from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
 SILENT_CHECKS, CHECK_SECONDS = 100, 0.1
-"""How long to keep reading a broken stream that sends nothing: a number of checks, and the seconds between them.
+"""Timeout for reading a broken Subscribe stream: the number of idle checks, and the seconds between them.
 
-Checks are counted instead of elapsed time, because a handler may block the event loop. However long it does so, that
-counts as only one check.
+Reading stops after that many consecutive checks find no new response. Checks are counted instead of elapsed time, so
+that a handler that blocks the event loop does not use up the timeout.
 """
 CLOSE_SECONDS = 1.0
-"""Seconds for which `close` keeps reading the Subscribe stream, to count the samples that were never read."""
+"""Maximum seconds for which `close` keeps reading the Subscribe stream, to count the unread samples."""
 MAX_KEPT_BYTES = 128 << 20
 """Maximum bytes of unread samples that a subscription keeps in memory when its stream is ending.
 
@@ -64,7 +64,11 @@ class Subscription:
         self.client = b""
         """The token that identifies the client session in which this subscriber was declared on the node."""
         self.missed = 0
-        """Number of samples that were dropped because the application read too slowly, with the policy `SLOW_DROP`."""
+        """Number of samples that were dropped because the application read too slowly.
+
+        The node drops them under the policy `SLOW_DROP`. The client also drops samples beyond `MAX_KEPT_BYTES` when a
+        stream ends.
+        """
         self.interruptions = 0
         """Number of times that the subscription has reconnected.
 
@@ -141,9 +145,9 @@ class Subscription:
         await clean_up(self.withdraw(is_hurried=is_cancelled()))
 
     def withdraw(self, *, is_hurried: bool) -> Awaitable[None]:
-        """Stop returning samples to the application at once.
+        """Close the subscription at once, and return an awaitable that removes the subscriber from the node.
 
-        The caller awaits the result to remove the subscriber from the node. Internal.
+        Internal.
         """
         was_closed = self._is_closed
         self._is_closed = True
@@ -205,7 +209,11 @@ class Subscription:
             reading.add_done_callback(lambda _: call.cancel())
 
     def fail(self, error: Exception) -> None:
-        """End the subscription, so that iterating over it raises `error`. Internal: called by the client's session."""
+        """End the subscription with `error`, unless it has already ended.
+
+        Iteration returns the buffered samples, and then raises the error. A `ClosedError` is not raised, but stops the
+        iteration after those samples. Internal: called by the client's session.
+        """
         self._error = self._error or error
         self.lost()
         self._changed.set()
@@ -233,7 +241,7 @@ class Subscription:
                 self.fail(explain(error, channel_of(self._stub)))
 
     async def _read_rest(self, call: Any, earlier: asyncio.Task[None] | None) -> None:
-        """Read and buffer all remaining responses of a Subscribe stream that is ending.
+        """Read all remaining responses of a Subscribe stream that is ending, and buffer up to `MAX_KEPT_BYTES`.
 
         It reads without waiting for the application to consume the samples, because the node may be about to stop.
         """

@@ -7,7 +7,9 @@ from forebay.util.misuse import refuse_text
 
 
 class AddressedArticle(bytes):
-    """An article that `OutfeedClient.offer` queues for the named peers, whatever their rules and the history say.
+    """A Usenet article that `OutfeedClient.offer` queues for the named peers.
+
+    The peers' feed rules and the outfeed's check for duplicate articles do not apply to it.
 
     Args:
         content: The article, with CRLF line endings and no dot-stuffing.

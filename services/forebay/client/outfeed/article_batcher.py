@@ -11,7 +11,7 @@ Articles = Iterable[bytes] | AsyncIterable[bytes]
 A = TypeVar("A")
 
 READ_AHEAD = 2
-"""Number of batches to read ahead."""
+"""Number of batches of articles that the client buffers from the application's iterable before it stops reading."""
 MAX_BATCH_BYTES = 8 << 20
 """Upper limit in bytes on a batch of several articles.
 
@@ -36,7 +36,10 @@ def _as_article(article: object) -> bytes:
 
 
 class ArticleBatcher:
-    """A bounded buffer: `fill` reads the source while `take` removes batches."""
+    """Reads articles from the application's iterable into a bounded buffer, and returns them in batches.
+
+    The methods `fill`, which reads the articles, and `take`, which returns the batches, run concurrently.
+    """
 
     def __init__(self, articles: Articles, settings: OfferSettings) -> None:
         self._articles = check_articles(articles)

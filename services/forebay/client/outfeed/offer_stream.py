@@ -36,9 +36,9 @@ from forebay.util.library_log import LibraryLogger
 CLOSE_SECONDS = 5.0
 """Seconds that the service gets to close an Offer stream after it has answered the last article."""
 QUIET_SECONDS = 60.0
-"""Seconds after which an idle Offer call counts as working, although the service has sent nothing.
+"""Seconds that an idle Offer stream must stay open to count as connected, even without any response.
 
-Older services send no response until they get an article. A call that could not connect would have failed by then.
+Older services send no response until they get an article. A stream that could not connect would have failed by then.
 """
 OFFER = f"/{pb.DESCRIPTOR.services_by_name['OutfeedService'].full_name}/Offer"
 DEFAULT_SETTINGS = OfferSettings()
@@ -107,8 +107,8 @@ class OfferStream:
     def __await__(self) -> Generator[Any, None, list[pb.Verdict]]:
         """Send the articles, and return the list of verdicts.
 
-        Each verdict gives the outcome of one or more consecutive articles. Concurrent `offer` calls with short lists of
-        articles share one gRPC stream.
+        Each verdict gives the outcome of one or more consecutive articles. Concurrent `offer` calls share one gRPC
+        stream if they pass short lists of plain articles and no `settings`.
         """
         return self._collect().__await__()
 
@@ -131,7 +131,10 @@ class OfferStream:
         return verdicts
 
     def __aiter__(self) -> AsyncIterator[pb.Verdict]:
-        """Yield runs of verdicts. Articles are numbered from 0 in source order."""
+        """Send the articles, and yield the outfeed's verdicts, each giving the outcome of consecutive articles.
+
+        Articles are numbered from 0, in the order in which they were offered.
+        """
         if self._is_awaited:
             raise ClientError(ALREADY_USED)
         return self._verdicts()
@@ -167,9 +170,10 @@ class OfferStream:
             await clean_up(asyncio.gather(reading, return_exceptions=True))
 
     async def _send_one_batch(self, channel: ClientChannel) -> list[pb.Verdict]:
-        """Resend the oldest unanswered articles in a separate Offer call, and return the service's responses.
+        """Resend the oldest unanswered articles in a separate Offer call, and return their verdicts.
 
-        The call is kept small, to stay below a proxy's size limit.
+        The call is kept small, to stay below a proxy's size limit. If a proxy keeps refusing a single large article,
+        the client itself reports that article as rejected.
         """
         batch = self._window.oldest(SAFE_CALL_BYTES)
         offer = channel.get().unary_stream(OFFER, pb.OfferRequest.SerializeToString, pb.OfferResponse.FromString)
@@ -189,7 +193,7 @@ class OfferStream:
         return verdicts
 
     async def _stream(self) -> AsyncIterator[pb.Verdict]:
-        """Run one Offer call to its end."""
+        """Send articles over one gRPC Offer stream, and yield the outfeed's verdicts until the stream ends."""
         call = self._stub().Offer()
         # gRPC keeps reading a request iterator after its call has failed, which would take a batch from the next call.
         writing = asyncio.ensure_future(self._write(call))

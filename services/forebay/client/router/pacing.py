@@ -1,6 +1,6 @@
-"""Slows a process's sending after a proxy has cut its stream, so that its backlog still gets through.
+"""Throttles a client's sending to its router after a proxy has closed the client's stream.
 
-No message is dropped.
+This lets the backlog of messages get through the proxy. The throttling drops no messages.
 """
 
 import asyncio
@@ -100,7 +100,7 @@ class Pacing:
     def note_response(self) -> None:
         """Check after a response from the router whether a throttled stream may send again.
 
-        It may once all message batches of its last step are acknowledged.
+        It may once the most recently sent message batch is acknowledged.
         """
         if self._process.outgoing.is_paused and not self._awaiting_outbox():
             self._next_step()

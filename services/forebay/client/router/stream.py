@@ -1,6 +1,6 @@
 """Keeps a client `Process` connected to a router, with failover and heartbeats on its `Attach` stream.
 
-- When a router is unavailable, the next one is tried at once. The process backs off only after all have failed.
+- When a router is unavailable, the next one is tried at once. After the last one in the list, the process backs off.
 - The first connection gives up after `retry_timeout`. Reconnecting has no time limit, because the process still has
   messages to deliver. A permanent error ends both.
 - If a proxy may have closed a stream because of a size limit, the next stream is throttled. A message that the proxy
@@ -66,10 +66,10 @@ class RouterStream:
     """Keeps a client `Process` connected to one of its routers, and reconnects when the stream breaks."""
 
     def __init__(self, process: BaseProcess, channels: Sequence[ClientChannel]) -> None:
-        """Take ownership of the channels; `close` closes them."""
+        """Prepare to connect `process` to a router over one of `channels`. The method `close` later closes them."""
         settings = process.settings
         self.attached = asyncio.Event()
-        """Set while the process is attached."""
+        """An event that is set while the client process is connected to a router."""
         self.attachments = 0
         """Number of times that this process has successfully connected to a router."""
         self._process = process
@@ -102,7 +102,7 @@ class RouterStream:
         self._reconnect_retry = StreamRetry("attaching", settings.backoff, math.inf, clock)
 
     async def run(self) -> None:
-        """Attach and reattach until the process leaves.
+        """Connect to a router, and reconnect after each failure, until the client process shuts down.
 
         Raises `ServiceError` on a permanent error, or if the first connection does not succeed within `retry_timeout`.
         """
@@ -164,7 +164,10 @@ class RouterStream:
             self._call = None
 
     async def _greet(self, call: Call, hello: pb.Hello) -> tuple[Call, pb.AttachResponse]:
-        """Replace the current stream with `call`, send the Hello, and return the call with the router's response."""
+        """Make `call` the current stream to the router, and send the opening `Hello` request on it.
+
+        Returns the call and the router's first response.
+        """
         self.cut()
         self._call = call
         hello.process, hello.incarnation = self._process.name, self._process.incarnation

@@ -30,12 +30,12 @@ R = TypeVar("R")
 
 STREAMING_METHODS = ("Publish", "Consume")
 DESCRIPTION_SECONDS = 1.0
-"""Minimum seconds between two requests for the identity of the Store's primary pod.
+"""Seconds that a client waits after learning which Store pod is the primary before it asks again.
 
-The client adds such a request to an ordinary unary call.
+The client adds the question to an ordinary unary call.
 """
 SLOW_CALL_SECONDS = 0.25
-"""Seconds that a unary call waits for its response before the client starts watching for a failover.
+"""Seconds that a repeatable unary call waits for its response before the client watches for a failover.
 
 Calls that finish sooner avoid the cost of the watch.
 """
@@ -53,9 +53,10 @@ class _GuardedCall:
     scope: asyncio.Timeout
     is_referred: bool
     primary: Primary | None = None
-    """The Store's primary pod that this call is connected to. The call is interrupted if that pod is replaced.
+    """The Store's primary pod that is watched for this call. The call is interrupted if that pod is replaced.
 
-    None if the call goes through a mirror, because the mirror then ends the call itself.
+    None until the watch starts. It is also None if the call goes through a mirror, because the mirror then ends the
+    call itself.
     """
     reading_headers: "asyncio.Task[None] | None" = None
 

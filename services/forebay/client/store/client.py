@@ -58,7 +58,7 @@ R = TypeVar("R")
 MAX_REDIRECTS = 3
 """Maximum number of times that a call is redirected to another pod."""
 SUCCESSOR_SECONDS = 5.0
-"""Seconds for which a call is retried after a failover, until the Store's new primary pod starts serving."""
+"""Maximum seconds for which a call that a failover interrupted is retried while the Store has no primary pod."""
 SUCCESSOR_POLL_SECONDS = 0.1
 DEFAULT_PREFETCH = 256
 MAX_PREFETCH = 65_535
@@ -108,7 +108,7 @@ class Store(TopologyCalls, Closing):
         """Seconds that `close` may still wait for published messages to be stored, or None if it need not wait.
 
         It is set when an `async with` block ends successfully. A subclass's `close` may publish further messages after
-        that, and this time lets them be stored too.
+        that, and the remaining seconds allow those to be stored too.
         """
 
     @classmethod
@@ -809,7 +809,9 @@ class Store(TopologyCalls, Closing):
         return (await self._call(lambda stub: stub.ClaimQueue(request, timeout=TIMEOUT))).token
 
     async def release(self, queue: str) -> str:
-        """End the exclusive claim that a reader has taken on a queue with `claim`. This works for any reader's claim.
+        """End the exclusive claim that a reader has taken on a queue with `claim`.
+
+        To end another user's claim, a StoreUser needs the `configure` permission.
 
         Args:
             queue: Name of the queue.
@@ -955,7 +957,7 @@ class Store(TopologyCalls, Closing):
         return await self._inspect(lambda stub: stub.GetStore(pb.GetStoreRequest(), timeout=TIMEOUT))
 
     async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]], *, is_repeatable: bool = False) -> R:
-        """Make a unary call, following redirects from a mirror to the primary."""
+        """Make a unary gRPC call to the Store, following redirects from a standby pod (mirror) to the primary."""
         redirects = 0
         successor_deadline = 0.0
         while True:

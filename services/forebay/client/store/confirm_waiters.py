@@ -22,7 +22,7 @@ class Waiter(Protocol):
         """Pass the result to the caller that waits for a published message's confirm."""
 
     def set_exception(self, error: Exception, /) -> None:
-        """Receive a failure."""
+        """Pass an exception to the caller that waits for a published message's confirm."""
 
 
 class ConfirmWaiters:
@@ -103,7 +103,7 @@ class ConfirmWaiters:
                 self._first, self._first_address = confirm, address
 
     def fail(self, error: Exception) -> None:
-        """Fail all waiters."""
+        """Pass `error` to all callers that are still waiting for a confirm from the Store."""
         for *_, waiter in self._waiting:
             if not waiter.done():
                 waiter.set_exception(error)

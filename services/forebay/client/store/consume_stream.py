@@ -82,9 +82,13 @@ class ConsumeStream:
         The Store's first response sets it, and a failure of the stream clears it.
         """
         self.connected_at: float | None = None
-        """The time of the latest stream's first response."""
+        """The monotonic time of the latest stream's first response, or None if it has had no response."""
         self.wanted = asyncio.Event()
-        """An event that is set while the application is waiting for a delivery."""
+        """An event that is set while the application is waiting for a delivery.
+
+        A stopping worker also sets it, to get its results confirmed. After an `ACK_TIMEOUT`, the consumer reconnects
+        only once this event is set.
+        """
         self.is_stopped = False
         """Whether the consumer was stopped.
 
@@ -99,9 +103,9 @@ class ConsumeStream:
         self._sender = sender
         self._retrying = StreamRetry("consuming", settings.backoff, settings.retry_timeout, clock, route.bootstrap)
         self._is_stalled = False
-        """Whether a proxy closed the previous Consume stream before any delivery was acknowledged.
+        """Whether a proxy closed the previous Consume stream before any of its acknowledgements became durable.
 
-        The consumer then made no progress, because the Store delivers all those messages again.
+        It is set only if that stream had delivered messages, which must now all be handled again.
         """
         self._long_jobs = LongJobGuard()
         self._writing: asyncio.Future[None] | None = None
@@ -136,7 +140,10 @@ class ConsumeStream:
         self._sender.due.set()
 
     def on_ended(self) -> None:
-        """Wake everything that waits for the stream, after `run` has ended in any way."""
+        """Mark the Consume stream as permanently closed, and wake the tasks that are waiting for it.
+
+        Call this after the method `run` has ended, whether it succeeded or not.
+        """
         self._mark_lost()
         if self.jobs:
             self.jobs.tracker.has_ended = True
@@ -193,7 +200,8 @@ class ConsumeStream:
     def _note_failure(self, error: AioRpcError) -> None:
         """Record that a Consume stream has failed, and reset the retry timeout if the stream had made progress.
 
-        A stream has made no progress if a proxy closed it before the Store had saved any acknowledgement.
+        A stream has made no progress if the Store never responded. The same applies if a proxy closed the stream and
+        all of its deliveries must be handled again.
         """
         repeats_work = not (self._start.no_ack or self.resumes_jobs)
         was_futile = repeats_work and self._deliveries.last_number > 0 and not self._sender.buffer.durable
@@ -213,7 +221,7 @@ class ConsumeStream:
             log.warning("messages may have been missed while reconnecting", queue=self._start.queue, **hint)
 
     async def _run_once(self, stub: StoreServiceStub) -> None:
-        """Run one Consume stream until it ends."""
+        """Open one gRPC Consume stream to the Store, and process its responses until it ends."""
         call: Call = stub.Consume()
         batch_size = 1 if self._start.credit else max(1, min(self._start.prefetch // 4, 256))
         settlements = self._sender.start_stream(batch_size)
@@ -264,8 +272,8 @@ class ConsumeStream:
     def _last_request(self, settlements: SettlementBuffer) -> pb.ConsumeRequest:
         """Build the Consume stream's final request.
 
-        It has the unsent acks, requeues and rejections, and the number of the last delivery that the application has
-        seen.
+        It has the unsent acks, requeues and rejections. Unless `no_ack` is set, it also has the number of the last
+        delivery that the application has seen.
         """
         request = settlements.take() or pb.ConsumeRequest()
         if not self._start.no_ack:

@@ -57,9 +57,9 @@ class Consumer(Closing):
         self._sender = SettlementSender(settings, self._clock)
         self._stream = ConsumeStream(route, start, settings, self._clock, self._deliveries, self._sender)
         self._handlers_share_loop = True
-        """Whether the application handles messages on the event loop, and not in threads.
+        """Whether the consumer assumes that the application handles messages on the event loop.
 
-        On the event loop, a slow handler can block the Consume stream.
+        There, a slow handler can block the Consume stream. Only `SyncConsumer` sets this to False.
         """
         self._running: asyncio.Task[None] | None = None
 
@@ -70,7 +70,10 @@ class Consumer(Closing):
 
     @property
     def interruptions(self) -> int:
-        """With `no_ack`: the number of broken streams, each of which may have lost the messages in transit."""
+        """Number of times that the connection to the Store broke while consuming with `no_ack`.
+
+        Each break may have lost the messages that were in transit.
+        """
         return self._stream.interruptions
 
     @interruptions.setter
@@ -169,7 +172,10 @@ class Consumer(Closing):
             return self._sender.flush(None)
 
     async def close(self) -> None:
-        """Send the pending settlements, wait up to five seconds until they are durable, and end the stream."""
+        """Send the pending settlements, wait up to five seconds until they are durable, and end the stream.
+
+        If the connection is lost at that time, the consumer closes without sending them.
+        """
         running = self._running
         if running is None:
             return
@@ -207,7 +213,10 @@ class Consumer(Closing):
         return None if self._stream.is_stopped else self._deliveries.pop()
 
     async def _wait_for_deliveries(self) -> bool:
-        """Wait for deliveries. Return False once the consumer has ended, or has stopped and does not use `no_ack`."""
+        """Wait until a delivery is buffered, and return True.
+
+        Returns False once the consumer has ended. Without `no_ack`, it also returns False as soon as `stop` was called.
+        """
         assert self._running is not None  # noqa: S101 - ensured by `__aiter__`
         stream = self._stream
         while not stream.is_stopped or self._start.no_ack:

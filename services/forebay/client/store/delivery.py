@@ -1,4 +1,4 @@
-"""Deliveries from a queue, and the buffer that batches their settlements."""
+"""Defines `Delivery`, a received message, and the buffer that batches acks, requeues and rejections."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Protocol
@@ -86,17 +86,20 @@ class SettlementBuffer:
         Each is sent as a separate entry, whereas ordinary requeues of consecutive deliveries are merged into a range.
         """
         self.buffered = 0
-        """Number of acks, requeues and rejections that have not been put into a request yet."""
+        """Number of acks, requeues, rejections and releases that have not been put into a request yet."""
         self.restores_credit = False
         """Whether each ack, requeue or rejection also gives the Store flow-control credit for one more delivery."""
         self._credit = 0
         self._credit_bytes = 0
         self.submitted = 0
-        """Number of deliveries that the application has acked, requeued or rejected on this stream."""
+        """Number of deliveries that were acked, requeued, rejected or released on this stream."""
         self.durable = 0
-        """Number of this stream's acks, requeues and rejections that the Store has reported as durable."""
+        """Number of this stream's acks, requeues, rejections and releases that the Store has reported as durable."""
         self._asked = 0
-        """The count of acks, requeues and rejections when the client last asked the Store which of them are durable."""
+        """The value of the counter `submitted` when the client last asked the Store for a durability report.
+
+        That counter counts this stream's acks, requeues, rejections and releases.
+        """
         self._wants_report = False
         self._wants_stop = False
         self.lost = False
@@ -111,7 +114,10 @@ class SettlementBuffer:
         self._count()
 
     def requeue(self, number: int, delay_ms: int = 0, *, already_counted: bool = False) -> None:
-        """Buffer a requeue."""
+        """Buffer a request to put the delivery `number` back into its queue, optionally after a delay.
+
+        `already_counted` tells the Store not to increment the message's delivery count again.
+        """
         if delay_ms or already_counted:
             requeue = pb.Settlement(first=number, count=1, disposition=pb.DISPOSITION_REQUEUE)
             requeue.delay_ms, requeue.already_counted = delay_ms, already_counted
@@ -272,9 +278,9 @@ def consecutive_runs(numbers: list[int]) -> Iterator[tuple[int, int]]:
 class Delivery:
     """A message received by a `Consumer`.
 
-    Settle it by calling exactly one of `ack`, `requeue` and `reject`. Until then, it counts against the prefetch limit.
-    These methods return immediately, and their results are sent in batches. `Consumer.flush` waits until they are
-    durable.
+    Unless the consumer uses `no_ack`, settle it by calling exactly one of `ack`, `requeue` and `reject`. Until then, it
+    counts against the prefetch limit. These methods return immediately, and their results are sent in batches.
+    `Consumer.flush` waits until they are durable.
 
     A message is redelivered if it is never settled, or if it is settled after its connection was lost. A `Worker`
     remembers such a late result, and applies it when the Store gives the message back to that worker.

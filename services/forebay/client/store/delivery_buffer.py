@@ -22,8 +22,8 @@ class DeliveryBuffer:
     def __init__(self, settings: ConsumeSettings, *, has_fixed_credit: bool) -> None:
         """Create an empty buffer for the messages that a consumer receives.
 
-        Normally, the Store may send another message as soon as the application has read one. With `has_fixed_credit`,
-        it must wait until the application has acked, requeued or rejected one.
+        Normally, the Store gets credit for more messages once the application has read the buffered ones. With
+        `has_fixed_credit`, it gets credit for one more message each time the application acks, requeues or rejects one.
         """
         self.changed = asyncio.Event()
         """An event that is set when deliveries arrive, or when the consumer stops or loses its connection."""
@@ -63,7 +63,7 @@ class DeliveryBuffer:
         self.changed.set()
 
     def append(self, delivery: Delivery) -> None:
-        """Add a delivery that was held back to the buffer.
+        """Buffer a delivery that arrived earlier, such as one that waited for a message with the same ordering key.
 
         Its flow-control credit was already counted when it arrived.
         """
@@ -84,7 +84,10 @@ class DeliveryBuffer:
             return None
 
     def pop_all(self) -> list[Delivery]:
-        """Remove and return all deliveries, oldest first. No other thread may be taking any."""
+        """Remove and return all buffered deliveries, oldest first.
+
+        Call this only while no other thread is calling `pop`.
+        """
         deliveries = list(self._deliveries)
         self._deliveries.clear()
         return deliveries

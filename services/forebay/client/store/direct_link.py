@@ -71,8 +71,8 @@ class DirectLink:
 
 
 async def _role(call: Any) -> object:
-    """Return the response header in which a pod says whether it is the primary asked about, or its mirror.
+    """Return the response header in which a Store pod states its role relative to a given primary pod.
 
-    Returns None if the call failed.
+    The header says whether the pod is that primary, or a standby (mirror) of it. Returns None if the call failed.
     """
     return (await call.initial_metadata()).get(ABOUT_POD)

@@ -25,7 +25,10 @@ class HandlerThreads:
         self._busy = 0
 
     async def run(self, call: Callable[[], object], inbox: Inbox) -> object:
-        """Run `call()` in one of the threads, which passes its result or its exception through `inbox`."""
+        """Run `call()` in a pool thread, and return its result or raise its exception.
+
+        The thread passes the outcome back to the event loop through `inbox`.
+        """
         if self._busy == self._threads:
             name = f"forebay-worker-{self._threads}"
             threading.Thread(target=self._serve, args=(inbox,), name=name, daemon=True).start()
@@ -40,7 +43,7 @@ class HandlerThreads:
         return result
 
     def close(self) -> None:
-        """End each thread once its call has returned."""
+        """Tell each pool thread to exit once it has no more calls to run. This does not wait for the threads."""
         for _ in range(self._threads):
             self._calls.put(None)
 

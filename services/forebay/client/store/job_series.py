@@ -19,8 +19,8 @@ The thread then returns control to the event loop, which acknowledges the finish
 class JobSeries:
     """Runs a worker's handler on several messages in a row, in one thread.
 
-    This class acknowledges every message except the last. The worker settles the last one according to the handler's
-    result.
+    This class settles every message except the last, normally by acknowledging it, unless the handler has already done
+    so. The worker settles the last one according to the handler's result.
     """
 
     def __init__(
@@ -49,7 +49,7 @@ class JobSeries:
         self._timer = asyncio.get_running_loop().call_later(SERIES_SECONDS, self.close)
 
     def close(self) -> None:
-        """Stop the handler thread from taking further jobs, and acknowledge the finished ones.
+        """Stop the handler thread from taking further jobs, and settle the finished ones.
 
         Call this on the event loop.
         """

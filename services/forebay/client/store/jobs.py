@@ -111,9 +111,9 @@ class Job:
 
     @property
     def running_ms(self) -> int:
-        """Milliseconds since the handler started.
+        """Milliseconds for which this job's handler has been running, and at least 1 once it has started.
 
-        It is 0 only before the start, and once the message has been acked, requeued or rejected.
+        The value is 0 before the handler starts, and after the message has been acked, requeued or rejected.
         """
         if self.outcome or self.started_at == inf:
             return 0
@@ -173,9 +173,10 @@ class Job:
             buffer.requeue(number, delay_ms, already_counted=self._is_counted)
 
     def take_over(self, later: "Job") -> bool:
-        """Let this running or finished job use `later`, a redelivery of its message, instead of starting anew.
+        """Attach a redelivery of the message (`later`) to this existing job, so that the handler does not run twice.
 
-        This is needed for a Store of release 0.7.0. Returns False if the handler has to run again for the redelivery.
+        This job may be running or finished. This is needed for a Store of release 0.7.0. Returns False if the handler
+        has to run again for the redelivery.
         """
         if self.outcome == _RELEASE or (self.retry_at is not None and self.retry_at <= self._tracker.now()):
             return False
@@ -237,8 +238,8 @@ class JobTracker:
         self._interrupted: dict[bytes, Job] = {}
         """The jobs (handler runs) that a broken Consume stream has interrupted, oldest first.
 
-        A job is removed when the Store gives its message back to this worker, or when the job counts as lost. Each key
-        is a binary ID of the message.
+        A job is removed when the Store gives its message back to this worker or reports it as lost, or when the worker
+        gives up on it. Each key is a binary ID of the message.
         """
         self._named: dict[int, Job] = {}
         """The interrupted jobs (handler runs) that the worker has asked the Store to resume after a reconnect.
@@ -261,7 +262,8 @@ class JobTracker:
     def unreported_results(self) -> int:
         """Number of acks, requeues and rejections that the worker cannot send yet, because its stream broke.
 
-        They can be sent once the Store has given their messages back to the worker on a new stream.
+        They can be sent once the Store has given their messages back to the worker on a new stream. The number is 0 if
+        the Store does not reserve messages for a disconnected worker.
         """
         if not self.expects_jobs:
             return 0
@@ -291,11 +293,12 @@ class JobTracker:
         return start
 
     def apply(self, report: pb.JobReport, buffer: SettlementBuffer) -> int:
-        """Apply the Store's report on which interrupted jobs (handler runs) the worker may resume after a reconnect.
+        """Resume or forget the worker's interrupted jobs (handler runs), as the Store reports after a reconnect.
 
-        Jobs that the report lists as lost are forgotten. The interrupted jobs take up the first delivery numbers of the
-        new stream. For the stream's first report, this method returns how many numbers they take. For later reports, it
-        returns 0.
+        Jobs that the report lists as lost are forgotten.
+
+        The first delivery numbers of the new stream are assigned to the interrupted jobs. For the stream's first
+        report, this method returns how many numbers are assigned that way. For later reports, it returns 0.
         """
         taken = 0
         if report.reservation_ms:

@@ -36,7 +36,10 @@ class LongJobGuard:
     def __init__(self) -> None:
         self._sent_bytes = 0
         self._cut_at = 0
-        """Bytes that the client had sent on the previous Consume stream, if a proxy may have closed it. Otherwise 0."""
+        """Bytes that the client had sent on the previous Consume stream, if a proxy's size limit may have ended it.
+
+        Otherwise it is 0.
+        """
         self._limit = 0
         """The proxy's size limit for a stream, in bytes, or 0 if none is known.
 

@@ -193,7 +193,10 @@ def mark_forwarded(message: pb.Message) -> None:
 
 
 def as_delay_ms(delay: Seconds | None) -> int:
-    """Return a delay in milliseconds, which is 0 only for no delay. Raises `TypeError` or `ArgumentError`."""
+    """Convert a delay in seconds to milliseconds. None gives 0, and any positive delay gives at least 1.
+
+    Raises `TypeError` or `ArgumentError`.
+    """
     seconds = 0 if delay is None else as_seconds("delay", delay, 0, MAX_DELAY_SECONDS)
     return max(round(seconds * 1000), int(seconds > 0))
 
@@ -204,9 +207,10 @@ def exchange_of(message: pb.Message | pb.Death) -> str:
 
 
 def original_message(letter: pb.Message, to: str) -> pb.Message:
-    """Return a copy of a dead letter as it was before it was last dead-lettered.
+    """Return a copy of a dead letter, with the exchange, routing key and TTL from before its last dead-lettering.
 
-    If `to` is given, the copy has that routing key on `amq.topic` instead.
+    The copy is ready to be published again, and has no dead-letter history. If `to` is given, the copy has that routing
+    key on `amq.topic` instead.
     """
     message = pb.Message()
     message.CopyFrom(letter)

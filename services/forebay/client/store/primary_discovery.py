@@ -58,7 +58,10 @@ class PrimaryRoute:
     """
 
     def __init__(self, channel: ClientChannel, connect: Callable[[str], ClientChannel]) -> None:
-        """Take ownership of the bootstrap `channel`. `connect` opens a channel to another address."""
+        """Create a route that first sends calls over `channel`, and that closes this channel when it is closed.
+
+        The function `connect` opens a channel to another address.
+        """
         self._bootstrap = channel
         self._connect = connect
         self._primary: ClientChannel | None = None
@@ -126,9 +129,10 @@ class PrimaryRoute:
         return self._accepts_referrals and self._server_name() is not None
 
     async def _run_at_primary(self, stream: Stream, pod: str, address: str) -> bool:
-        """Run a stream directly at the primary pod that a mirror has named.
+        """Run a gRPC stream over a direct connection to the Store's primary pod, and return True when it ends.
 
-        Returns False if that pod cannot be reached soon.
+        `pod` and `address` come from a standby pod (mirror). Returns False, without running the stream, if the
+        connection does not open within `CONNECT_SECONDS`.
         """
         await self._close_earlier_links()
         try:

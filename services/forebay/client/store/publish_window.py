@@ -102,7 +102,7 @@ class PublishWindow:
 
     @property
     def ready(self) -> bool:
-        """Whether there is a request to send."""
+        """Whether the publisher has buffered messages that it may send to the Store now."""
         return self._end < self.next and not (self._probing and self._sent)
 
     @property

@@ -56,9 +56,9 @@ Call = grpc.aio.StreamStreamCall[Any, pb.PublishResponse]
 CLOSE_SECONDS = 5.0
 """Time that `close` waits for the store to end the stream."""
 ALL_QUEUES = 0
-"""A wildcard for `PublishRequest.held_keys`, which lists the ordering keys whose messages the Store must refuse.
+"""A wildcard that tells the Store to refuse a publisher's messages for every ordering key of every queue.
 
-It stands for every ordering key of every queue.
+It is used in `PublishRequest.held_keys`, the list of blocked ordering keys.
 """
 
 log = LibraryLogger(__name__)
@@ -112,7 +112,10 @@ class Publisher:
         self.blocked = ""
         """The reason why the store currently blocks publishing; empty if it does not."""
         self.has_connected = False
-        """Whether a store has ever answered. Until then, no message has been sent."""
+        """Whether the Store has ever responded on the stream that carries this publisher's messages.
+
+        The publisher sends no messages before that.
+        """
         self._route = route
         self._settings = settings or PublishSettings()
         self._window = PublishWindow(self._settings, 1 if first is None else as_integer("first", first, 0, MAX_UINT64))

@@ -27,7 +27,10 @@ class PublisherName:
         return request.SerializeToString()
 
     def outlasts(self, reason: str) -> bool:
-        """Return whether to retry after an error with this `reason`, because another publisher is using the name."""
+        """Return whether an error's `reason` is a conflict over the publisher name that is worth retrying.
+
+        An exclusive publisher retries only until it has acquired the name. After that, a conflict is permanent.
+        """
         return reason in CONFLICTS and (self.must_acquire or not self._owner)
 
     def note_resumed(self) -> None:

@@ -1,4 +1,4 @@
-"""Turns a dead letter into the message that a replay publishes. No I/O."""
+"""Prepares dead letters to be published again (replayed). This module does no I/O."""
 
 from forebay.client.shovel import ADDRESS_HEADER, HOPS_HEADER, REASON_HEADER, SHOVEL_HEADER
 from forebay.client.store.consumer import Consumer
@@ -28,9 +28,9 @@ def replayed_message(
     """Return a copy of a message from the queue `source`, ready to be published again.
 
     The copy keeps the message's durability, properties and virtual host. If `target` is empty, the copy has the
-    message's former exchange and routing keys. A queue's dead letter then goes only to that queue, unless `all_queues`
-    is set. A Shovel's dead letter goes to `amq.topic` instead. `chosen_host` is the `virtual_host` of the client that
-    has read the message and will publish the copy.
+    message's former exchange and routing keys. A message that a queue has dead-lettered then returns only to that
+    original queue, unless `all_queues` is set. A Shovel's dead letter goes to `amq.topic` instead. `chosen_host` is the
+    `virtual_host` of the client that has read the message and will publish the copy.
     """
     message = original_message(letter, "")
     message.ClearField("only_queue")

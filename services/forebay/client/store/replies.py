@@ -33,7 +33,8 @@ class Requester:
     def __init__(self, queue: str, consume: Callable[[pb.ConsumeStart], Consumer]) -> None:
         """Start consuming this client's reply queue on the running event loop.
 
-        `queue` is the name of the direct reply-to queue, `amq.rabbitmq.reply-to`, qualified with the virtual host.
+        `queue` is the name of the direct reply-to queue, `amq.rabbitmq.reply-to`, which may have a virtual host as its
+        prefix.
         """
         key = token_bytes(KEY_BYTES)
         self._queue = reply_queue_name(key)

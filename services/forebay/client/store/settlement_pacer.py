@@ -8,12 +8,11 @@ BURST = 32
 Further acknowledgements are collected into batches.
 """
 FAST_BATCH = 16
-"""A consumer's handlers count as fast once one request carries at least this many acknowledgements."""
+"""Minimum number of acknowledgements in one request for a consumer's message handlers to count as fast."""
 FAST_INTERVALS = 10
-"""How long a consumer with fast handlers runs without pausing to send acknowledgements.
+"""Factor by which a consumer with fast handlers lengthens the interval between sending acknowledgements.
 
-It is a multiple of the usual interval between pauses. The resulting time is longer than the scheduler's time slices on
-a busy machine.
+The resulting interval is longer than the OS scheduler's time slices on a busy machine.
 """
 FAST_REQUESTS = 4
 """Number of consecutive small requests after which a consumer's handlers no longer count as fast.

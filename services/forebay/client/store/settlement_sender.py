@@ -93,10 +93,10 @@ class SettlementSender:
         return True
 
     async def flush(self, caller: object) -> bool:
-        """Wait until the Store has durably saved all acks, requeues and rejections made so far.
+        """Wait for the Store's answer to all acks, requeues and rejections, and return whether they are durable.
 
-        Returns False if one of them may have been lost with a broken stream. It also returns False if the asyncio task
-        `caller` may have lost one earlier.
+        Returns False if one of them may have been lost with a broken stream, or if a rejected message still waits to be
+        dead-lettered. It also returns False if the asyncio task `caller` may have lost one earlier.
         """
         buffer = self.buffer
         has_missed = self._has_missed

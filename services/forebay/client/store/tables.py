@@ -46,7 +46,7 @@ def queue_origin(queue: pb.QueueStatus) -> str:
 
 
 def blocked_key_row(key: pb.BlockedKey) -> Row:
-    """Return the cells of `BLOCKED_KEY_COLUMNS`."""
+    """Return the table row for an ordering key whose messages are blocked, in the order of `BLOCKED_KEY_COLUMNS`."""
     causes = {
         pb.BLOCKED_CAUSE_UNACKED: f"a message that {key.consumer or 'a consumer'} has not acknowledged",
         pb.BLOCKED_CAUSE_DELAYED: "a message that waits for its retry",
@@ -86,13 +86,13 @@ def connection_row(status: pb.ConnectionStatus) -> Row:
 
 
 def event_row(event: pb.ClientEvent) -> Row:
-    """Return a row for `EVENT_COLUMNS`."""
+    """Return the table row for a refusal or disconnection of a client, in the order of `EVENT_COLUMNS`."""
     client = event.listener, event.peer, event.user, event.client_id
     return _time(event.time), event.count, *client, event.reason, event.message
 
 
 def session_row(status: pb.SessionStatus) -> Row:
-    """Return a row for `SESSION_COLUMNS`."""
+    """Return the table row for an MQTT session, in the order of `SESSION_COLUMNS`."""
     state = "connected" if status.connected else "offline"
     expires = _time(status.expires) if status.persistent else "on disconnect"
     filters = ", ".join(status.filters[:SHOWN_FILTERS])
@@ -103,7 +103,7 @@ def session_row(status: pb.SessionStatus) -> Row:
 
 
 def retained_row(message: pb.RetainedMessage) -> Row:
-    """Return a row for `RETAINED_COLUMNS`."""
+    """Return the table row for a retained MQTT message, in the order of `RETAINED_COLUMNS`."""
     return message.topic, message.virtual_host, message.qos, message.size, _time(message.time), _time(message.expires)
 
 

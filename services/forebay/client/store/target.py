@@ -15,7 +15,7 @@ class Route(NamedTuple):
     """The exchange and routing key with which a message is published."""
 
     exchange: str
-    """The exchange's name, qualified with its virtual host."""
+    """The exchange's name. Outside the default virtual host, it has the form `HOST::NAME`."""
     address: str | None
     """The routing key, or None to keep the message's own."""
 

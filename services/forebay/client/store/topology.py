@@ -28,7 +28,7 @@ class TopologyCalls(ABC):
     """A base class of `Store`, with its calls for queues, exchanges, bindings, connections and MQTT sessions."""
 
     _notices: frozenset[str] = frozenset()
-    """The Store's notices about ignored queue arguments that have already been logged."""
+    """The Store's warnings about ignored queue arguments that this client has logged, so that none is logged twice."""
 
     async def declare_queue(
         self, name: str, *, durable: bool = True, auto_delete: bool = False, arguments: Arguments | None = None
@@ -358,7 +358,10 @@ class TopologyCalls(ABC):
 
     @abstractmethod
     async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]], *, is_repeatable: bool = False) -> R:
-        """Make a unary call. A repeatable one is made again if the primary is replaced before it answers."""
+        """Make a unary gRPC call to the Store.
+
+        With `is_repeatable`, the call is made again if a failover replaces the primary pod before it answers.
+        """
 
 
 def _binding(exchange: str, destination: str, key: str, arguments: Arguments | None, to_exchange: bool) -> pb.Binding:

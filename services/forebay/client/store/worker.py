@@ -94,7 +94,7 @@ class Worker:
         place.
         """
         self._wakeup = asyncio.Event()
-        """Set when a job ends, or the worker is stopped or resumed."""
+        """An event that is set when a message handler finishes, or when the worker is stopped or resumed."""
         self._stopped = False
         self._is_suspended = False
         self._exit: BaseException | None = None
@@ -263,7 +263,10 @@ class Worker:
         self._wakeup.set()
 
     async def _work(self) -> None:
-        """Run jobs until the worker stops or fails, and then wait for those that are still running."""
+        """Run jobs until the worker stops or fails, and then wait for those that are still running.
+
+        That wait is limited by `shutdown_timeout`, and is skipped if the worker was cancelled or forced to exit.
+        """
         try:
             await self._dispatch()
         except ForcedExit:

@@ -48,7 +48,10 @@ class BackgroundLoop:
         self._inbox: Inbox
 
     def get(self) -> asyncio.AbstractEventLoop:
-        """Return the loop. Raises `ClientError` under gevent, or in a process that was forked after it started."""
+        """Return the background event loop, starting it if necessary.
+
+        Raises `ClientError` under gevent, or in a process that was forked after the loop had started.
+        """
         if self._loop is None:
             check_native_threads()
             with self._lock:
@@ -61,7 +64,10 @@ class BackgroundLoop:
         return self._loop
 
     def inbox(self) -> Inbox:
-        """Return the `Inbox` through which other threads run callbacks on the background loop. Raises like `get`."""
+        """Return the `Inbox` through which other threads run callbacks on the background event loop.
+
+        Raises `ClientError` under gevent, or in a process that was forked after the loop had started.
+        """
         self.get()
         return self._inbox
 
@@ -77,9 +83,10 @@ class BackgroundLoop:
         return loop
 
     def run(self, call: Callable[[], Awaitable[T]], timeout: float | None, context: Callable[[], str] = str) -> T:
-        """Await `call()` on the loop and return its result.
+        """Run `call()` on the background event loop, block until it finishes, and return its result.
 
-        Raises `DeadlineExceededError` after `timeout` seconds, with the text from `context`.
+        Raises `DeadlineExceededError` after `timeout` seconds. The function `context` provides text for that error's
+        message.
         """
         loop = self.check_may_block()
         future = asyncio.run_coroutine_threadsafe(_with_timeout(call, timeout, context), loop)

@@ -1,4 +1,7 @@
-"""Lets a thread publish one message through the background loop, without a task or a future."""
+"""Lets a blocking client's thread publish one message through the background event loop.
+
+It does so without creating an asyncio task or a future.
+"""
 
 import math
 import threading

@@ -191,7 +191,7 @@ class SyncAttachment(SyncHandle[Attachment]):
 
     @property
     def attached(self) -> bool:
-        """Whether it is attached to the node at present. This is false while it reconnects."""
+        """Whether this session is currently connected to the conduit node. It is False during a reconnect."""
         return self._target.attached
 
     @property
@@ -262,7 +262,10 @@ class SyncAttachment(SyncHandle[Attachment]):
         return opening(Attachment.answer, SyncResponder)(self, uri, answer_in_thread)
 
     def close(self) -> None:
-        """Wait up to five seconds for the calls in flight, and withdraw all declarations."""
+        """Close this session with the node, which removes its publishers, subscribers and other declarations.
+
+        Calls that are in flight first get up to five seconds to finish.
+        """
         LOOP.run(partial(_release, self._client, self._target), None)
 
 

@@ -32,7 +32,7 @@ class SyncOutfeedClient(SyncClient[OutfeedClient]):
 
         The timeout applies to each chunk of up to 1,024 articles.
 
-        After an error, offer all of them again: the service deduplicates by message ID.
+        After an error, offer all of them again: the service deduplicates by message ID, except an `AddressedArticle`.
 
         Args:
             articles: RFC 5536 articles, with CRLF line endings and no dot-stuffing.

@@ -30,8 +30,8 @@ class ProgramEnd:
     """Calls two callbacks, `pause` and `finish`, at different stages of a program's exit.
 
     `pause` is called when the program's threads have ended. `finish` is called before Python deletes temporary files or
-    terminates child processes. Any `atexit` hooks that were registered after this object was created run between the
-    two.
+    terminates child processes. The `atexit` hooks that were registered after this object was created normally run
+    between the two. `finish` can come before some of them if the program has daemonic child processes.
     """
 
     def __init__(self, is_needed: Callable[[], bool], pause: Callable[[], None], finish: Callable[[], None]) -> None:

@@ -89,9 +89,9 @@ class SyncThread(SyncHandle[Thread]):
     send = blocking(
         _after_drain(Thread.send), f"Wait while a recipient is full, and then send a message to a thread.{_SEND_ERRORS}"
     )
-    """Send a message to a Router thread, after waiting until no recipient's queue is full.
+    """Send a message to a Router thread, after waiting for flow control with `Thread.drain`.
 
-    Unlike with the asyncio method, there is no need to call `drain`.
+    Unlike with the asyncio method, the caller does not need to call `drain` itself.
     """
     multicast = blocking(
         _after_drain(Thread.multicast),
@@ -99,7 +99,7 @@ class SyncThread(SyncHandle[Thread]):
     )
     """Send a message to a group of Router threads.
 
-    Unlike the asyncio method, it first waits until no recipient's queue is full.
+    Unlike the asyncio method, it first waits for flow control with `Thread.drain`.
     """
     send_confirmed = blocking(
         Thread.send_confirmed,
@@ -151,7 +151,7 @@ class SyncThread(SyncHandle[Thread]):
     def ended(self) -> Future[None]:
         """A future that completes when this Router thread (message endpoint) has ended.
 
-        If its handler raised an exception, the future has that exception.
+        If an exception from its handler has ended it, the future has that exception.
         """
         return self._ended
 

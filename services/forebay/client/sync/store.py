@@ -49,7 +49,7 @@ class SyncConsumer:
     """
 
     def __init__(self, consumer: Consumer, timeout: float | None) -> None:
-        """Take ownership of a started consumer."""
+        """Wrap an already started asyncio `Consumer` for use from blocking code. The method `close` closes it."""
         self._consumer = consumer
         consumer._handlers_share_loop = False
         self._timeout = timeout
@@ -120,7 +120,10 @@ class SyncConsumer:
         return self._failed_flushes
 
     def close(self) -> None:
-        """Send the pending settlements, and requeue the unsettled messages. Later settlements have no effect."""
+        """Close the consumer, after sending its pending acks, requeues and rejections.
+
+        Its other unacknowledged messages are requeued. Acking, requeuing or rejecting them afterwards has no effect.
+        """
         _OPEN_CONSUMERS.discard(self)
         LOOP.run(self._consumer.close, None)
 
@@ -264,7 +267,10 @@ class SyncStore(SyncClient[Store]):
         self.publish_message(message, timeout=timeout)
 
     def publish_message(self, message: pb.Message, *, timeout: Seconds | None = None) -> None:
-        """Like `publish`, for a message that is already built. `timeout` replaces that of the client."""
+        """Publish an already built `Message`, and wait until it is stored. See `publish`.
+
+        `timeout`, if given, overrides the client's default timeout.
+        """
         seconds = self._timeout if timeout is None else as_seconds("timeout", timeout)
         BlockingPublish(message).run(self._shared_publisher, seconds, self._describe_timeout)
 
@@ -285,7 +291,10 @@ class SyncStore(SyncClient[Store]):
         content_encoding: str = "",
         message_id: str = "",
     ) -> Delivery:
-        """Publish a request and return its reply. `timeout` replaces that of the client. See `Store.request`."""
+        """Publish a request, and return its reply. See `Store.request`.
+
+        `timeout`, if given, overrides the client's default timeout.
+        """
         seconds = self._timeout if timeout is None else timeout
         return LOOP.run(
             lambda: self._connected().request(
@@ -369,9 +378,9 @@ class SyncStore(SyncClient[Store]):
             LOOP.run(publisher.close, None)
 
     def last_number(self, name: str) -> int:
-        """Return the highest sequence number that the Store has stored from the publisher `name`, or 0 if none.
+        """Return the highest sequence number that the Store has stored from the publisher `name`.
 
-        See `Store.last_number`.
+        The result is 0 if no queue remembers the name. See `Store.last_number`.
         """
         return self._call(lambda store: store.last_number(name))
 

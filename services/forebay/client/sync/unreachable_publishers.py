@@ -55,8 +55,8 @@ class UnreachablePublishers:
     async def _close(self, publisher: Publisher) -> None:
         """Close a publisher that the program no longer uses, and log any samples that it has lost.
 
-        This first waits briefly for subscribers to acknowledge its samples. The node continues to send unacknowledged
-        samples after the publisher is closed.
+        If it has subscribers, this first waits briefly for them to acknowledge its samples. The node continues to send
+        unacknowledged samples after the publisher is closed.
         """
         try:
             async with asyncio.timeout(HANDOVER_SECONDS):

@@ -1,4 +1,4 @@
-"""Runs a worker beside the threads of a program that does not use asyncio."""
+"""Defines `SyncWorker`, which handles a queue's messages in the background of a program without asyncio."""
 
 import asyncio
 import sys
@@ -46,7 +46,7 @@ class SyncWorker:
     """
 
     def __init__(self, worker: Worker) -> None:
-        """Take ownership of a worker that has not been started."""
+        """Wrap an asyncio `Worker` that has not been started. This object then starts and stops it."""
         self._worker = worker
         self._ended: Future[BaseException | None] | None = None
         self._end_future = EndFuture()
@@ -100,7 +100,7 @@ class SyncWorker:
         self._worker.stop()
 
     def close(self) -> None:
-        """Stop, and wait until the running jobs are done and settled.
+        """Stop the worker, and wait until its running handlers have finished and their results are sent.
 
         Raises:
             ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
@@ -123,15 +123,19 @@ class SyncWorker:
     def _time_for_jobs(self) -> float:
         """Return how many seconds running message handlers get to finish when the program exits.
 
-        It is 0 if an unhandled exception has ended the program, or if Ctrl-C has already interrupted a wait for the
-        handlers.
+        It is 0 if an unhandled exception has ended the program. It is also 0 if `close` was already called, or if
+        Ctrl-C has interrupted a wait for the handlers.
         """
         return 0.0 if self._is_closing or hasattr(sys, "last_value") else HANDOVER_SECONDS
 
     async def _pause(self) -> None:
-        """At program exit, wait for the running handlers, and stop starting new ones.
+        """At program exit, wait a limited time for the running handlers, and stop starting new ones.
 
-        The worker resumes if Python is still running after `PAUSE_SECONDS`. An exit hook, a pool task or a child
+        The wait lasts at most `_time_for_jobs()` seconds. Free concurrency slots can still start handlers during that
+        wait. If any of those are still running afterwards, the time limit restarts once. Sending the results may take
+        another `REPORT_SECONDS`. Does nothing if the worker is already paused.
+
+        The worker resumes if Python is still running `PAUSE_SECONDS` later. An exit hook, a pool task or a child
         process can delay the exit for that long.
         """
         if not self._worker._is_suspended:

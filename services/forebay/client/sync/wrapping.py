@@ -23,7 +23,7 @@ P = ParamSpec("P")
 class SyncHandle(ABC, Generic[A]):
     """Base class of the objects that a blocking client opens, such as publishers and subscriptions.
 
-    Their calls use the timeout of that client.
+    Most of their calls use the timeout of that client.
     """
 
     def __init__(self, target: A, owner: "SyncClient[Any] | SyncHandle[Any]") -> None:
