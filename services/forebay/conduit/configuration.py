@@ -32,13 +32,16 @@ class ConduitEnvironment:
     """Settings that come from the hosting process rather than from the configuration."""
 
     managed_url: ManagedUrl | None = None
-    """Provides the URL of a managed Spill's server; None if the host does not run such servers."""
+    """A function that returns the URL of a Redis server that Forebay itself runs (a managed Spill).
+
+    It is None if the hosting process does not run such servers.
+    """
     address: str = "127.0.0.1"
     """Address to listen on for peers if the ConduitNode specifies none."""
     ordinal: int = 0
-    """Index of this pod among the pods of the resource."""
+    """Index of this pod among the pods of its ConduitNode."""
     others: Callable[[ConduitNode], list[str]] = no_other_pods
-    """Returns the endpoints of the resource's other pods, as `udp/host:port`."""
+    """A function that returns the endpoints of a ConduitNode's other pods, as `udp/host:port`."""
     aliases: Mapping[str, str] = field(default_factory=dict)
     """Addresses of the services in this process, by Kubernetes Service name."""
 
@@ -50,7 +53,7 @@ class NodeConfig:
     settings: NodeSettings
     transport: TransportSettings
     keys: dict[int, bytes] = field(repr=False)
-    """Authentication keys by key ID; empty without authentication."""
+    """The keys from `spec.authentication.keys`, by key ID. It is empty if there are none."""
 
 
 @dataclass
@@ -58,11 +61,18 @@ class Selection(BaseSelection[ConduitNode]):
     """The part of a configuration document that concerns one node."""
 
     config: NodeConfig | None = None
-    """The node's settings, or None if the ConduitNode is invalid or a key is currently missing."""
+    """The node's settings, or None if the ConduitNode is absent or invalid.
+
+    It is also None while a key from `spec.authentication.keys` cannot be read.
+    """
     durability: Durability | None = None
-    """The Spill's durability; None without a usable Spill."""
+    """The durability setting of the node's Redis storage (its Spill resource).
+
+    It is None if the node has no Spill, or if that resource is absent or cannot be parsed.
+    """
     url: str = field(default="", repr=False)
-    """The Spill's Redis URL; empty if there is no Spill or the URL cannot be resolved."""
+    """The URL of the node's Redis server. It is empty if the node has no Spill resource, or the URL cannot be resolved.
+    """
 
 
 def select(document: ConfigDocument, identity: NamespacedName, environment: ConduitEnvironment) -> Selection:

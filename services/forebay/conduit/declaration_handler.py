@@ -37,7 +37,7 @@ class DeclarationHandler:
         self._participant = node.runtime.participant
 
     async def resource(self, request: pb.DeclareResourceRequest) -> pb.DeclareResourceResponse:
-        """Define a resource and wait until all peers have replied."""
+        """Assign a numeric ID to a URI, and wait until the peer nodes have accepted or refused the assignment."""
         qos = parse_qos(request)
 
         def make() -> Resource:
@@ -130,7 +130,10 @@ class DeclarationHandler:
         return self._declare(stream.quota, self._node.limits.resources, lambda: stream.open(uri), "uri")
 
     def _declare_id(self, declare: Callable[[float], int], field: str) -> tuple[int, int]:
-        """Declare a selection or binding, and return its declaration number and ID."""
+        """Declare a numeric ID for a URI pattern (a selection), or an additional ID (a binding).
+
+        Returns the number that identifies the declaration among the clients' declarations, and the declared ID.
+        """
 
         def make() -> SimpleDeclaration:
             return SimpleDeclaration(self._node.runtime, declare(time.monotonic()), self._participant.forget_selection)

@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 
 
 def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
-    """Return the problems that a configured node currently reports in its status."""
+    """Return the current problems of a configured node, for its status.
+
+    The service itself adds the problems of its Spill and of unreachable configured peers.
+    """
     found = [
         Degradation("ResourceRefused", f"resource {uri} was refused: {reason}; change or remove its id")
         for uri, reason in node.problems()

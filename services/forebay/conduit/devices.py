@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def device_keys(node: ConduitNode, document: ConfigDocument) -> DeviceKeys:
-    """Read the key files of a node. A missing one is empty."""
+    """Read a node's device authentication keys from the key files in its Secrets. A missing file counts as empty."""
 
     def read(reference: SecretReference) -> str | None:
         value = document.secrets.get(f"{node.metadata.namespace}/{reference.name}", {}).get(reference.key)

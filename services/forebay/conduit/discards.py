@@ -39,7 +39,7 @@ class DiscardReport:
         self._discard_log.warn(uri=uri, samples=samples, total=self._discarded, remedy=DISCARD_REMEDY)
 
     def record_unread(self, uri: str, samples: int) -> None:
-        """Count the samples that were left in the queue of a subscriber."""
+        """Count and log the samples that are discarded because their subscriber left without reading them."""
         self._counters.missed += samples
         self._unread_log.warn(uri=uri, samples=samples, remedy=UNREAD_REMEDY)
 

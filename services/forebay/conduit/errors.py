@@ -33,7 +33,7 @@ RETRY_SECONDS = 1.0
 
 
 class NodeEndedError(ConduitError):
-    """The node stopped while samples were waiting for window space."""
+    """The node stopped while samples were waiting for space in the transmit window."""
 
 
 @contextmanager
@@ -46,7 +46,10 @@ def translate_errors(field: str) -> Iterator[None]:
 
 
 def service_error(error: ConduitError, field: str) -> ServiceError:
-    """Return the service error that corresponds to a core error."""
+    """Convert an error of the conduit protocol to the `ServiceError` that a gRPC client sees.
+
+    Invalid input is attributed to the request field `field`.
+    """
     text = str(error)
     match error:
         case UnknownDeclarationError() | UnknownPublisherError() | UnknownPeerError():

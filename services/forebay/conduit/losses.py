@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 class LossReport:
     """Logs the samples that a node accepted and then lost, and shows recent losses in the node's status.
 
-    This class exports no metrics, because each cause of loss is counted by a separate metric elsewhere.
+    This class exports no metrics. The main causes of loss have their own metrics elsewhere.
     """
 
     def __init__(self, clock: Clock) -> None:

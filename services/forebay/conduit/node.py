@@ -1,4 +1,4 @@
-"""The node behind the gRPC service: the runtime, the attached clients and the spill queues."""
+"""Defines `ServiceNode`, which combines the conduit protocol with the node's gRPC clients and Redis storage."""
 
 from __future__ import annotations
 
@@ -130,7 +130,10 @@ class ServiceNode(Listener):
         keys: Mapping[int, bytes],
         resources: Sequence[DeclaredResource],
     ) -> None:
-        """Apply the settings that can change without closing sessions. The first of `keys` signs datagrams."""
+        """Apply the settings that can change without closing the sessions with peers.
+
+        The node signs its datagrams with the first authentication key in `keys`.
+        """
         self.limits = clients
         seeking = (transport.peers, transport.resolve_interval)
         if seeking != (self.runtime.settings.peers, self.runtime.settings.resolve_interval):
@@ -207,9 +210,9 @@ class ServiceNode(Listener):
         return [(resource.uri, resource.reason) for resource in self._resources.values() if resource.status]
 
     def absent_peers(self) -> dict[bytes, str]:
-        """Return the absent peers that subscribe durably to a resource published on this node.
+        """Return the absent peers whose durable subscriptions this node's publishers are waiting for.
 
-        Each peer ID is mapped to the URI of one such resource.
+        Each peer ID is mapped to the URI of one affected resource. At most one peer is reported for each resource.
         """
         own = self.runtime.core.declarations.own
         targets = (own.targets(rid) for rid in own.published)
@@ -221,7 +224,7 @@ class ServiceNode(Listener):
             spill_queue.put(samples)
 
     def capacity_available(self, publisher: int) -> None:
-        """Notify a publisher's spill queue that the window has space."""
+        """Tell a publisher's overflow (spill) queue that the transmit window has space for more samples."""
         if self.spill_manager and (spill_queue := self.spill_manager.find_queue(publisher)):
             spill_queue.capacity_available()
 
@@ -235,7 +238,7 @@ class ServiceNode(Listener):
         self.peer_problems.record(problem, total)
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
-        """Tell all clients that a declaration was refused or conflicts with another. Ignore other changes."""
+        """Handle a change to a declaration. If it was refused or conflicts with another, tell all clients."""
         if event.change in {DeclarationChange.CONFLICT, DeclarationChange.REFUSED}:
             for client in self.attachments:
                 client.emit(event)

@@ -1,4 +1,4 @@
-"""Validates gRPC requests and converts their fields to the types of the core."""
+"""Validates gRPC requests, and converts their fields to the types of `forebay.protocols.conduit`."""
 
 from __future__ import annotations
 

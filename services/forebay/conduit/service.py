@@ -71,13 +71,13 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         self._servicer = ConduitServicer()
         self._config: NodeConfig | None = None
         self._startup_spec: dict[str, object] = {}
-        """Values of the restart-only fields when the node started."""
+        """The values at node startup of the spec fields that can change only with a restart, by field path."""
         self._spill = SpillBinding(
             self.name, directory, "/".join(identity), partial(_describe_owner, str(environment.ordinal)), identity[1]
         )
         self._peers = ConfiguredPeers(self._clock)
         self.node: ServiceNode | None = None
-        """The running node, or None until the first valid configuration."""
+        """The running node, or None until a valid configuration has been applied and the node is listening."""
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Register ConduitService with the gRPC server."""
@@ -164,7 +164,7 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
     def quiesce(self) -> None:
         """Begin the shutdown by ending all gRPC streams, so that clients reconnect to this or another pod.
 
-        Running queries finish first.
+        Running queries first get a limited time to finish.
         """
         if self._servicer.has_queries:
             self._tasks.spawn("last queries", self._finish_queries)

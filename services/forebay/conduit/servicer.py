@@ -52,7 +52,7 @@ DEFAULT_PAGE_SIZE = 100
 MAX_PAGE_SIZE = 1000
 DEFAULT_CLOSE_REASON = "closed at a client's request"
 FLUSH_SHARE = 0.05
-"""The largest fraction of the shutdown grace period for which subscribers' queued samples delay the shutdown.
+"""Maximum fraction of the shutdown grace period spent waiting to send subscribers their queued samples.
 
 The streams of slower subscribers stay open while the shutdown proceeds. An equal fraction, at the end of the grace
 period, is reserved for closing the gRPC streams.
@@ -138,7 +138,7 @@ class ConduitServicer(GeneratedServicer):
             node.attachments.detach(client)
 
     async def DeclareResource(self, request: pb.DeclareResourceRequest, context: Context) -> pb.DeclareResourceResponse:
-        """Assign a numeric ID to a URI, and wait until the peers have accepted or refused it."""
+        """Assign a numeric ID to a URI, and wait until the assignment has been accepted or refused."""
         return await self._handler(request.client, context).resource(request)
 
     async def DeclareSelection(
@@ -257,7 +257,7 @@ class ConduitServicer(GeneratedServicer):
                     node.attachments.undeclare(client, request.subscriber)
 
     async def Pull(self, request: pb.PullRequest, context: Context) -> pb.PullResponse:
-        """Request the samples that peers have buffered."""
+        """Ask the peer nodes to send the samples that they have buffered for one of the client's subscribers."""
         node, client = self._client(request.client, context)
         subscriber = node.attachments.get(client, request.subscriber, Subscriber)
         if subscriber.is_withdrawn:  # Its stream ends with the reason.
@@ -337,7 +337,8 @@ class ConduitServicer(GeneratedServicer):
     async def CloseSession(self, request: pb.CloseSessionRequest, context: Context) -> pb.CloseSessionResponse:
         """Close the session with a peer node, identified by its peer ID or address.
 
-        This node also stops waiting for that peer's durable subscriptions to reconnect.
+        If the peer is identified by its ID, this node also stops waiting for the durable subscriptions of that peer's
+        ended sessions to reconnect.
         """
         node = self._node()
         reason = request.reason or DEFAULT_CLOSE_REASON
@@ -416,7 +417,7 @@ class ConduitServicer(GeneratedServicer):
 
     @contextmanager
     def _running(self, stream: S) -> Iterator[S]:
-        """Register a stream to be ended at shutdown."""
+        """Return a context that tracks an open response stream, so that a shutdown of the service ends it."""
         if self._ending.is_set():
             stream.end()
         self._streams.add(stream)
@@ -443,7 +444,10 @@ class ConduitServicer(GeneratedServicer):
         return DeclarationHandler(*self._client(token, context))
 
     def _client(self, token: bytes, context: Context) -> tuple[ServiceNode, Attachment]:
-        """Return the node and the caller's attachment. Raises `NotFoundError`."""
+        """Return the running node, and the session of the client that `token` identifies.
+
+        Raises `NotFoundError` if there is no such session, and `UnavailableError` if the node is not running yet.
+        """
         node = self._node()
         return node, node.attachments.find(token, caller_of(context).names)
 

@@ -15,7 +15,7 @@ class ClientSettings:
     congestion: Congestion = Congestion.BLOCK
     """Default congestion policy."""
     deadline: float = inf
-    """Default number of seconds that samples wait for window space."""
+    """Default number of seconds that a publisher's samples may wait for space in the transmit window."""
     resources: int = 10_000
     """The maximum number of resources, URI selections and liveliness tokens that clients may declare.
 
@@ -26,11 +26,17 @@ class ClientSettings:
     subscribers: int = 10_000
     """Maximum subscribers of all clients together."""
     queued_samples: int = 16_384
-    """Maximum unread samples per subscriber. A queue with the default settings may exceed it in a burst."""
+    """Maximum number of unread samples in a subscriber's queue.
+
+    If the subscriber uses the default queue settings, a burst may exceed this limit.
+    """
     queued_bytes: int = 64 << 20
     """Size of a subscriber's unread samples at which its queue is full."""
     spill_buffer_bytes: int = 16 << 20
-    """Maximum bytes per publisher held in memory on their way to the Spill."""
+    """Size in bytes of a publisher's in-memory buffer for the samples that are to be spilled to Redis.
+
+    The batch that fills the buffer is accepted whole, and so may exceed this size.
+    """
     durable_subscriptions: int = 64
     discovery_timeout: float = 5.0
     """Maximum seconds after startup for which publishers wait for the peers' subscriptions."""

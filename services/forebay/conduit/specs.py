@@ -34,9 +34,9 @@ if TYPE_CHECKING:
     from forebay.api.v1alpha1.conduits import Extras as ExtrasSpec
 
 DERIVED_ID_BYTES = 15
-"""Number of bytes in a node's peer ID that are a hash of the ConduitNode's Kubernetes UID.
+"""Number of bytes of a default peer ID that are a hash of the ConduitNode's Kubernetes UID.
 
-One more byte follows, with the pod's ordinal.
+One more byte follows, with the pod's ordinal. The default applies if `spec.peerId` is not set.
 """
 ANY = "::"
 """The dual-stack wildcard address."""
@@ -51,7 +51,7 @@ def derive_peer_id(node: ConduitNode, ordinal: int) -> bytes:
 
 
 def node_settings(spec: ConduitNodeSpec, peer_id: bytes, keys: Mapping[int, bytes]) -> NodeSettings:
-    """Build the core settings. Raises `FieldError`."""
+    """Convert a ConduitNode spec to the settings of the conduit protocol. Raises `FieldError`."""
     bits = LONG_NUMBER_BITS if spec.numbers is SequenceNumberWidth.LONG else DEFAULT_NUMBER_BITS
     multicast = spec.listeners.multicast
     conduits = tuple(
@@ -79,7 +79,10 @@ def node_settings(spec: ConduitNodeSpec, peer_id: bytes, keys: Mapping[int, byte
 
 
 def conduit_settings(conduit: Conduit, number_bits: int, field: str) -> ConduitSettings:
-    """Build the settings of one conduit. Raises `FieldError`."""
+    """Convert the spec of one conduit (a channel that carries samples to peers) to protocol settings.
+
+    The settings include its transmit window and packet size. Raises `FieldError` for the field path `field`.
+    """
     window, synch = conduit.window, conduit.synch
     try:
         return ConduitSettings(

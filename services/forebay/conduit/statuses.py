@@ -73,7 +73,7 @@ def resources(node: ServiceNode) -> int:
 
 
 def suspended(node: ServiceNode) -> int:
-    """Return the number of sessions that are waiting for their peer to return."""
+    """Return the number of suspended sessions, whose peer is temporarily disconnected."""
     return sum(peer.suspended for peer in node.runtime.core.sessions.peers)
 
 

@@ -25,7 +25,7 @@ OVERFLOW_VALUES = {policy: value for value, policy in OVERFLOWS.items()}
 
 
 class SubscriptionHandler:
-    """Handles the requests for a node's durable subscriptions. The constructor and all methods raise `ServiceError`."""
+    """Handles the requests for a node's durable subscriptions. Its constructor and methods can raise `ServiceError`."""
 
     def __init__(self, node: ServiceNode) -> None:
         if node.durable is None:

@@ -1,1 +1,4 @@
-"""What a node stores in the Spill for later readers: durable subscriptions and the samples of persistent resources."""
+"""Stores a node's samples in Redis for later readers.
+
+This covers durable subscriptions, and the samples that persistent resources retain for late subscribers.
+"""

@@ -47,11 +47,11 @@ class BatchTable:
         they were cached.
         """
         self._unpacked = self._packed = self._saved = 0
-        """The Redis memory, in bytes, used by uncompressed batches of samples.
+        """Three counters of the Redis memory that this table's sample batches use, in bytes.
 
-        `_packed` is the memory used by compressed blocks of batches, and `_saved` is the memory that compression has
-        saved. All three leave out the changes that the table's `packing` counters record for compaction jobs, so those
-        counters must be applied to get the current totals.
+        `_unpacked` counts uncompressed batches, and `_packed` counts compressed blocks of batches. `_saved` is the
+        memory that compression has saved. Changes by compaction jobs are counted separately, in the table's `packing`
+        counters. Those must be applied to all three to get the current totals.
         """
         self._examined = 0
         self._incompressible = 0
@@ -153,7 +153,10 @@ class BatchTable:
             return [row]
 
     async def values(self, keys: Sequence[BatchKey]) -> list[bytes | None]:
-        """Return the stored data of each batch, or None for a batch that has been deleted or packed in the meantime."""
+        """Return the stored data of the sample batches with these keys.
+
+        The value is None for a batch that was deleted, or compressed by a compaction job, after its key was listed.
+        """
         values: list[bytes | None] = []
         for block, group in groupby(keys, lambda key: key.block):
             if block:
@@ -193,7 +196,8 @@ class BatchTable:
     async def exchange(self, oldest: Sequence[BatchKey], batches: Sequence[tuple[BatchKey, bytes]], state: Row) -> bool:
         """Atomically replace the oldest stored batches of samples with new ones, and return True.
 
-        If a compaction job has packed one of the old batches into a block, change nothing and return False.
+        If a compaction job has packed one of the old batches into a block since its key was listed, change nothing and
+        return False.
         """
         rows = _whole_rows(oldest)
         if not await self._table.exchange([row.encode() for row in rows], [state, *_as_rows(batches)]):

@@ -96,7 +96,7 @@ class SubscriptionState:
 
     @classmethod
     def decode(cls, value: bytes) -> SubscriptionState:
-        """Parse the row's value. Raises `SpillAnswerError`."""
+        """Parse a durable subscription's state from the JSON in its Redis row. Raises `SpillAnswerError`."""
         try:
             fields = json.loads(value)
             numbers = ["max_samples", "max_bytes", "acknowledged", "reserved", "dropped"]
@@ -110,7 +110,7 @@ class SubscriptionState:
 
 
 def encode_delivery(delivery: pb.Delivery) -> bytes:
-    """Return the stored form of samples."""
+    """Serialize a batch of samples for Redis, as a version byte followed by the `Delivery` protobuf."""
     return bytes([VERSION]) + delivery.SerializeToString()
 
 

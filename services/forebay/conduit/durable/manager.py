@@ -48,7 +48,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 @dataclass
 class _Running:
-    """A running durable subscription, with its task and its subscriber in the protocol core."""
+    """A running durable subscription, with its background task and the ID of the subscriber that feeds it."""
 
     subscription: DurableSubscription
     task: asyncio.Task[None]
@@ -84,7 +84,7 @@ class DurableManager:
 
     @property
     def retained_problem(self) -> str:
-        """Why the samples kept for late subscribers are not being stored in Redis, or "" if they are."""
+        """Why the samples kept for late subscribers are not being stored in Redis, or "" if no problem is known."""
         return self.retained_writer.problem if self.retained_writer else self._unreadable
 
     def start(self, recovered: Recovered | None, on_restored: Callable[[], None]) -> None:
@@ -166,7 +166,7 @@ class DurableManager:
             await self.retained_writer.written()
 
     def refused(self, event: DeclarationEvent) -> None:
-        """React to a peer refusing one of this node's declarations, such as a subscriber.
+        """React to the refusal of one of this node's declarations, such as a subscriber.
 
         Each durable subscription to the refused URI tries to subscribe again after a delay.
         """

@@ -51,7 +51,10 @@ Consecutive deliveries are merged up to this size and `BATCH` samples.
 """
 BUFFER_SAMPLES = 16_384
 BUFFER_BYTES = 4 << 20
-"""Maximum payload bytes that wait in memory for the next write. `BUFFER_SAMPLES` limits their number."""
+"""The payload size at which the in-memory write buffer counts as full.
+
+It also counts as full when it holds `BUFFER_SAMPLES` samples.
+"""
 OVERFLOW_BUFFERS = 2
 """The factor by which a subscription's in-memory write buffer may exceed its normal size limits.
 
@@ -66,7 +69,10 @@ this level, new samples wait for the next regular write attempt, so that many ar
 
 
 class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
-    """Receives samples from the protocol core as a subscriber's handler, and stores them in Redis for a consumer."""
+    """Stores the samples that arrive for a durable subscription in Redis, until a consumer acknowledges them.
+
+    The node calls this object as a subscriber's handler, to pass it the samples.
+    """
 
     def __init__(
         self,
@@ -107,10 +113,13 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         They include the data of a write in progress.
         """
         self._holds = [Hold()]
-        """Handles that postpone the acknowledgement of received samples until Redis has stored them.
+        """Handles that postpone the acknowledgement of received samples, normally until Redis has stored them.
 
-        Each handle covers a group of samples, and releasing it lets the node acknowledge them to their senders. The
-        last handle covers the samples that are still in the in-memory write buffer.
+        Each handle covers a group of samples, and releasing it lets the node acknowledge them to their senders. New
+        samples join the last handle. Samples that arrive while the subscription cannot use Redis join no handle.
+
+        Handles are also released when the subscription is deleted. With the drop-oldest policy, a failed write releases
+        them too, unless Redis is failing over. That policy drops samples rather than delay their senders.
         """
         self._acknowledged = 0
         self._is_out_of_memory = False
@@ -154,7 +163,8 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
     def __call__(self, delivery: Delivery) -> int:
         """Take as many samples as possible from the start of an incoming batch, and return their number.
 
-        The senders keep the remaining samples, to offer them again later.
+        If the subscription drops the samples that it has no room for, those count as taken too. Otherwise reliable
+        senders keep the remaining samples, to offer them again later.
         """
         if self.closed:
             return 0
@@ -272,9 +282,10 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             await self.changed.wait()
 
     async def stored(self) -> None:
-        """Wait until the samples accepted so far are in Redis.
+        """Wait until the samples accepted so far are in Redis, or the subscription is deleted.
 
-        A subscription that may drop samples does not wait for an unavailable Redis to return.
+        A subscription with the policy `drop-oldest` stops waiting when a write fails, except during a planned Redis
+        failover.
         """
         while not await self.written() and self._waits_for_redis and not self.deleted:
             await self.changed.wait()

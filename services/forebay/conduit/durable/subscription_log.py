@@ -53,8 +53,8 @@ class _Removal(NamedTuple):
 class SubscriptionLog:
     """The ordered log in Redis that stores the samples of one durable subscription.
 
-    Only one asyncio task may change the log, but any task may call `read`. Every coroutine can raise `SpillError`, and
-    can be retried afterwards.
+    Only one asyncio task at a time may change the log, but any task may call `read`. Every coroutine can raise
+    `SpillError`, and can be retried afterwards.
 
     Each sample gets an increasing sequence number, called its position. Two rules prevent the reuse of a position.
     First, a position is at least the current time in microseconds, which protects against Redis losing recent writes.
@@ -73,7 +73,10 @@ class SubscriptionLog:
         """
         self.state = state or SubscriptionState()
         self.known = state is not None
-        """Whether `state` is valid, because the subscription is new or has been loaded."""
+        """Whether the attribute `state` holds the subscription's real limits and progress.
+
+        That is so from the start for a new subscription, and after `load` for an existing one.
+        """
         self.samples = 0
         """Stored samples that are not acknowledged."""
         self.nbytes = 0
@@ -81,7 +84,10 @@ class SubscriptionLog:
         self.stored = 0
         """Number of samples that this process has stored or found in Redis, including acknowledged ones."""
         self.end = 0
-        """The highest position (sequence number) of any sample so far. All future samples get higher ones."""
+        """An upper bound on the positions (sequence numbers) of the samples stored so far.
+
+        Samples that are stored later get higher positions.
+        """
         self.batches = table.contents = BatchTable(table, cache or BlockCache())
         table.memory_limit = lambda: self.state.max_stored_bytes
         self._table = table
@@ -96,9 +102,10 @@ class SubscriptionLog:
         over. The next replacement uses that room. Otherwise the subscription would shrink with every replacement.
         """
         self._in_doubt: _Removal | None = None
-        """The latest attempt to delete old samples, if Redis did not answer it; otherwise None.
+        """A removal of old samples that may or may not have taken effect, because Redis has not answered.
 
-        It is not known whether that deletion took effect.
+        It belongs to the latest attempt to replace old samples with new ones. The value is None if there is no such
+        removal.
         """
 
     @property
@@ -168,7 +175,7 @@ class SubscriptionLog:
             self._unwritten.append((BatchKey(last, len(payloads), sum(map(len, payloads))), value))
 
     async def write(self) -> None:
-        """Store the state if it has changed, and the added samples."""
+        """Write the samples queued by `add` to Redis, and also the subscription's state if it has changed."""
         self._reserve_positions()
         if not self._unwritten:
             await self.save()

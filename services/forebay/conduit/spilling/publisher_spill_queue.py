@@ -1,6 +1,7 @@
 """A queue for the samples of one publisher that do not fit into its transmit window.
 
-Samples pass in order through an in-memory write buffer, a queue in Redis and an in-memory read buffer.
+Samples pass in order through an in-memory write buffer, a queue in Redis and an in-memory read buffer. A sample skips
+Redis if it can be sent before it is stored.
 
 - While any sample is queued, the publisher's new samples are queued too, which preserves their order.
 - A sent sample stays in Redis until it is acknowledged or reported as lost, so a node that crashes sends it again.
@@ -62,8 +63,9 @@ class PublisherHandle:
     def lost(self) -> int:
         """Number of this publisher's samples that the node accepted and then lost.
 
-        A sample is lost if a subscriber never acknowledged it. It is also lost if it waited in the spill queue and was
-        then too large for a peer that had joined meanwhile.
+        A reliable sample is lost if it could not be sent to a subscribing peer, or if that peer's session ended before
+        it acknowledged the sample. It can count once for each such peer. A sample also counts if it waited in the spill
+        queue and was then too large for a peer that had joined meanwhile.
         """
         return self._publisher.lost + self._too_large
 
@@ -81,7 +83,7 @@ class PublisherHandle:
         return self._publisher.position
 
     def require_storage(self, position: int, count: int) -> None:
-        """Mark `count` samples as counting as delivered only once a durable subscription has stored them.
+        """Require that a durable subscription stores `count` samples before they count as delivered.
 
         `position` is the index of the first one among all samples of this publisher.
         """
@@ -90,7 +92,8 @@ class PublisherHandle:
     def taken_from(self, position: int) -> int:
         """Return how many consecutive samples have been delivered to a subscriber, starting at `position`.
 
-        `position` is an index among all samples of this publisher.
+        `position` is an index among all samples of this publisher. Call this only after the receivers have acknowledged
+        those samples, because any sample that was not reported as discarded counts as delivered.
         """
         return self._publisher.taken_from(position)
 
@@ -108,7 +111,11 @@ class PublisherHandle:
 
     @property
     def has_subscribers(self) -> bool:
-        """Whether the publisher's samples currently have a local or remote subscriber."""
+        """Whether the publisher's samples currently have a local or remote subscriber.
+
+        A peer's pull or periodic subscription does not count. The result is False until the publisher's resource ID has
+        been agreed, and after the publisher has been removed.
+        """
         targets = self._targets()
         return self.exists and self._publisher.named and bool(targets.peers or targets.own or targets.catching_up)
 
@@ -149,7 +156,10 @@ class PublisherHandle:
         return written
 
     def receipt(self) -> Receipt:
-        """Return an object that tells when the subscribers have acknowledged all samples published so far."""
+        """Return an object that tells when the subscribers have acknowledged all samples written so far.
+
+        It does not cover the samples that still wait in the spill queue.
+        """
         return self._runtime.core.receipt(self.number)
 
     def flush(self, position: int | None = None) -> Receipt:
@@ -329,7 +339,10 @@ class PublisherSpillQueue:
         self._wake()
 
     async def transfer(self, *, write: bool = True) -> None:
-        """Send the samples that fit into the window. With `write`, store the rest in Redis. Raises `SpillError`."""
+        """Send the queued samples that fit into the transmit window. With `write`, store the rest in Redis.
+
+        Raises `SpillError`.
+        """
         try:
             await self._transfer(write=write)
         finally:
@@ -352,7 +365,7 @@ class PublisherSpillQueue:
             self.handle.ended()
 
     async def purge(self) -> None:
-        """Delete the queue from Redis, once all its samples are acknowledged. Raises `SpillError`."""
+        """Delete the queue from Redis. Call this only when all its samples are acknowledged. Raises `SpillError`."""
         if self._loaded:
             # A damaged spool can look drained. Verification then voids the lease, and the purge is refused.
             await self._spool.verify()
@@ -449,7 +462,10 @@ class PublisherSpillQueue:
         self._progress.wake()
 
     async def _acknowledge(self) -> None:
-        """Delete from Redis the sent samples that have been acknowledged or reported as lost."""
+        """Delete from Redis the sent samples that have been acknowledged or reported as lost.
+
+        Lost samples that had only one subscriber are requeued instead.
+        """
         done: list[bytes] = []
         self._rewind()
         while self._sent and self._sent[0].receipt.settled:

@@ -128,7 +128,7 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
                     tasks.create_task(inherit(spill, name, owner))
 
     async def _unclaimed_spools(self, spill: Spill) -> list[tuple[str, SpoolOwner]]:
-        """Return the names of this node's queues in Redis that no publisher is using."""
+        """Return the name and the parsed owner of each of this node's Redis queues that no publisher is using."""
         names = await self._retry(spill, spill.owners)
         known = {spill_queue.owner for spill_queue in self._queues()}
         parsed = [(name, parse_owner(name)) for name in names if name not in known]

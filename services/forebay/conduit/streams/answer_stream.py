@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 MAX_OPEN_QUERIES = 1024
-"""Maximum unanswered queries. Beyond it the oldest fail."""
+"""Maximum number of unanswered queries on one Answer stream. When another arrives, the oldest one fails."""
 
 
 class AnswerStream:
@@ -79,9 +79,10 @@ class AnswerStream:
         self._changed.set()
 
     async def run(self, requests: AsyncIterator[pb.AnswerRequest]) -> AsyncGenerator[pb.AnswerResponse, None]:
-        """Yield the responses, starting with an empty one.
+        """Yield responses that carry the peers' queries to the client, and pass its replies on from `requests`.
 
-        Raises `NotFoundError` if the client detaches, and `UnavailableError` after `end`.
+        The first response is empty. Raises `NotFoundError` if the client's session ends, and `UnavailableError` after
+        the method `end` was called.
         """
         reading = asyncio.ensure_future(self._read(requests))
         reading.add_done_callback(lambda _: self._changed.set())
@@ -106,7 +107,10 @@ class AnswerStream:
             reading.cancel()
 
     def _on_query(self, asked: IncomingQuery) -> None:
-        """Queue a peer's query for the client, deferring the reply."""
+        """Queue a peer's query to be sent to the client, and keep the query open until the client replies.
+
+        After `refuse_queries` has been called, the query fails instead.
+        """
         if len(self._open_queries) >= MAX_OPEN_QUERIES:
             self._fail(next(iter(self._open_queries)))
         number = next(self._numbers)

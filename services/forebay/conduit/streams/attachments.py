@@ -1,4 +1,4 @@
-"""The attached clients and their declarations, with quotas."""
+"""Tracks the gRPC clients that have a session with the node, and enforces quotas on their declarations."""
 
 from __future__ import annotations
 
@@ -114,7 +114,10 @@ class Attachments:
             self._forget(client, number)
 
     def find(self, token: bytes, names: tuple[str, ...]) -> Attachment:
-        """Return the client with this token and the same certificate names. Raises `NotFoundError`."""
+        """Return the client session with this token, if it was opened with the certificate names `names`.
+
+        Raises `NotFoundError` otherwise.
+        """
         client = self._clients.get(token)
         if client is None or client.names != names:
             raise NotFoundError("the client is not attached: call Attach and declare again", reason="NOT_ATTACHED")

@@ -1,4 +1,4 @@
-"""The Consume stream: sends the stored samples of a durable subscription, limited by its acknowledgements."""
+"""The Consume stream: sends a durable subscription's stored samples to a consumer, up to its prefetch limit."""
 
 from __future__ import annotations
 
@@ -42,7 +42,10 @@ class ConsumeStream:
         self._subscription.changed.wake()
 
     async def run(self) -> AsyncGenerator[pb.ConsumeResponse, None]:
-        """Yield the responses, starting with one without samples. Raises `ServiceError`."""
+        """Yield responses with the subscription's stored samples. The first response has no samples.
+
+        Raises `ServiceError`.
+        """
         subscription, log = self._subscription, self._subscription.log
         await subscription.ready()
         yield self._response([])

@@ -37,7 +37,7 @@ class Resource:
         self._done.set()
 
     async def settled(self) -> None:
-        """Wait until all peer nodes have accepted or refused the definition of this resource."""
+        """Wait until the definition of this resource has been accepted or refused."""
         if self.definition.status is None:
             await self._done.wait()
 
@@ -76,7 +76,10 @@ class Subscriber:
     quota = Quota.SUBSCRIBERS
 
     def __init__(self, runtime: NodeRuntime, queue: SubscriberQueue, resource: str, discards: DiscardReport) -> None:
-        """`resource` is the URI or ID that the subscriber subscribes to, for the log."""
+        """Create a client's subscriber, whose unread samples wait in `queue`.
+
+        `resource` is the URI or ID that it subscribes to, and is used in log messages.
+        """
         self.number = -1
         """The number by which the protocol core identifies this subscriber, or -1 until it is declared there."""
         self.queue = queue

@@ -15,7 +15,7 @@ class BatchOutcome(NamedTuple):
 
     accepted: int = 0
     spilled: int = 0
-    """Accepted samples that went to the Spill."""
+    """Number of accepted samples that went to the publisher's overflow queue in Redis."""
     dropped: int = 0
     expired: int = 0
     refused: int = 0

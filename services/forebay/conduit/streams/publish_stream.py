@@ -1,4 +1,4 @@
-"""The Publish stream: reads batches no faster than the transmit window accepts them, and returns their outcomes."""
+"""The Publish stream: publishes a client's batches of samples with backpressure, and returns their outcomes."""
 
 from __future__ import annotations
 
@@ -145,9 +145,10 @@ class PublishStream:
         return outcome
 
     async def _confirm(self, position: int | None) -> None:
-        """Add to the next response a confirmation that the samples from the index `position` were delivered.
+        """Add to the next response a confirmation of how many samples from the index `position` were delivered.
 
-        Nothing is added if their outcome is not known yet, because waiting for it would delay the next batches.
+        Nothing is added if none was delivered. Nothing is added either if their outcome is not known yet, because
+        waiting for it would delay the next batches.
         """
         if position is None:
             return

@@ -76,7 +76,8 @@ class Publisher:
     def check_audience(self, samples: int, *, durable: bool, skip_suspended: bool) -> BatchOutcome | None:
         """Return a refusal of the batch if it has no suitable subscriber now, or else None.
 
-        With `durable`, one of the subscribers must be a durable subscription.
+        With `durable`, one of the subscribers must be a durable subscription. The batch is also refused if the
+        publisher is unreliable or has been removed.
         """
         if not self.handle.exists:
             problem = "the publisher was removed"
@@ -104,9 +105,9 @@ class Publisher:
         return 0 if outcome.suspended_peer else outcome.taken
 
     async def drained(self, position: int | None = None) -> None:
-        """Wait until none of the samples published so far is still on its way to a subscriber.
+        """Wait until none of the reliable samples published so far is still on its way to a subscriber.
 
-        Each one has then been acknowledged, stored or lost. Raises `UnknownPublisherError`.
+        Each one has then been acknowledged, stored, discarded or lost. Raises `UnknownPublisherError`.
         """
         if self._spill_queue:
             await self._until_clear(self._spill_queue.obstacle)
@@ -119,7 +120,8 @@ class Publisher:
         """Wait until the connected peers have acknowledged the publisher's samples, and return the outcome.
 
         The outcome covers the samples from number `position` onward, counted over all samples of this publisher. Unlike
-        `drained`, this method does not wait for peers that are temporarily disconnected (suspended).
+        `drained`, this method does not wait for the acknowledgements of peers that are temporarily disconnected
+        (suspended). However, it first waits until the spill queue is empty, which such a peer can delay.
         """
         if self._spill_queue:
             await self._until_sent(self._spill_queue, skip_suspended=skip_suspended)
@@ -182,7 +184,8 @@ class Publisher:
     async def _spill(self, spill_queue: PublisherSpillQueue, samples: Sequence[bytes]) -> BatchOutcome:
         """Publish samples with the spill policy, and return the outcome once they are stored or sent.
 
-        If the spill queue is not empty, the samples go behind its contents.
+        If the spill queue is not empty, the samples go behind its contents. They expire if the queue has no room for
+        them within the publisher's deadline.
         """
         await self._until_deadline(spill_queue.until_room())
         self._check_exists()

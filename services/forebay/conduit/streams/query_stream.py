@@ -26,11 +26,11 @@ MAX_DEADLINE = 300.0
 MAX_BYTES = 16 * 1024 * 1024
 """Total size in bytes of unread replies above which further replies are dropped."""
 RESPONSE_BYTES = 1024 * 1024
-"""Approximate size of one response."""
+"""Approximate maximum bytes of replies in one response of a Query stream."""
 
 
 class QueryStream:
-    """One Query call."""
+    """Serves one Query gRPC call: sends the client's query to the peers, and streams their replies back."""
 
     def __init__(self, runtime: NodeRuntime) -> None:
         self._runtime = runtime
@@ -49,9 +49,10 @@ class QueryStream:
         self._changed.set()
 
     async def run(self, request: pb.QueryRequest) -> AsyncGenerator[pb.QueryResponse, None]:
-        """Yield the responses. The last one has `end` set.
+        """Send the query to the peers, and yield responses with their replies. The last has the field `end` set.
 
-        Raises `InvalidArgumentError`, `ConduitError`, `ResourceExhaustedError` and, after `end`, `UnavailableError`.
+        Raises `InvalidArgumentError`, `ConduitError` and `ResourceExhaustedError`. Raises `UnavailableError` after the
+        method `end` was called.
         """
         deadline = request.deadline.ToNanoseconds() / 1e9 if request.HasField("deadline") else DEADLINE
         if not 0 < deadline <= MAX_DEADLINE:

@@ -15,7 +15,7 @@ class SampleCounters:
 
     accepted: int = 0
     spilled: int = 0
-    """Accepted samples that went to the Spill."""
+    """Number of accepted samples that went to a publisher's overflow queue in Redis."""
     unmatched: int = 0
     """Accepted samples that had no subscriber."""
     dropped: int = 0

@@ -78,11 +78,11 @@ class SubscribeStream:
         self._changed.set()
 
     async def run(self) -> AsyncGenerator[pb.SubscribeResponse, None]:
-        """Yield the responses, starting with an empty one.
+        """Yield responses with the subscriber's queued samples. The first response is empty.
 
-        Raises `ResourceExhaustedError` if the client reads too slowly, `NotFoundError` if the subscriber was
-        undeclared, `FailedPreconditionError` at a sample that the client cannot receive, and `UnavailableError` after
-        `end`.
+        Raises `ResourceExhaustedError` if the client reads too slowly, and `NotFoundError` if the subscriber was
+        undeclared. Raises `FailedPreconditionError` at a sample that the client cannot receive, and `UnavailableError`
+        after the method `end` was called.
         """
         queue = self._subscriber.queue
         queue.wake = self._changed.set

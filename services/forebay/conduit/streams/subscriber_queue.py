@@ -26,7 +26,7 @@ The allowance is large enough for the biggest batch that a publisher can send, o
 STALL_SECONDS = 1.0
 """Seconds that queued samples may go unread before the subscriber counts as stalled.
 
-The queue of a stalled subscriber may no longer exceed its limit to absorb a burst.
+The queue of a stalled subscriber may exceed its limit by at most the number of samples that it held before it stalled.
 """
 
 
@@ -102,7 +102,8 @@ class SubscriberQueue(BufferedHandler):
     def may_overflow(self) -> bool:
         """Whether a burst of incoming samples could overflow the queue.
 
-        That is the case if the queue has little spare room, unless its policy is to make senders wait.
+        That is the case if the queue has no burst allowance or little spare room, unless its policy is to make senders
+        wait.
         """
         has_room = self._burst and self.samples < self._limit and self._free_bytes >= self._max_bytes / 2
         return self._slow is not Slow.HOLD and not has_room
