@@ -25,7 +25,11 @@ BODY = Field("body", "Body", multiline=True)
 
 
 def input_text(name: str) -> str:
-    """Return a name as text for a form input, quoted as JSON if the input would lose some of its characters."""
+    """Return the text with which to prefill a form field for a name, such as that of an exchange.
+
+    The name is quoted as a JSON string if it has unprintable characters or surrounding white space, which the field
+    would lose. A name that starts with a quote is quoted too.
+    """
     is_plain = name.isprintable() and name == name.strip() and not name.startswith('"')
     return name if is_plain else json.dumps(name)
 

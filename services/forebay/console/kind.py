@@ -13,7 +13,10 @@ from forebay.console.widgets import Cell, Section
 
 
 class Call(NamedTuple):
-    """The arguments of a page section or action that calls a service: the item, its connection and the form values."""
+    """The argument of a console function that calls a service, to build a page section or run an action.
+
+    It holds the displayed object, the session with its service, and the submitted form values.
+    """
 
     item: Item
     session: Session

@@ -31,10 +31,16 @@ class Item:
     values: Mapping[str, float] = field(default_factory=dict)
     """The counter and gauge values from the latest poll of the service, by metric key."""
     data: Any = None
-    """The status that the service reported for this item, or None if it reported none."""
+    """The status that the service reported for this item, or None if it reported none.
+
+    For a Compaction or a ScheduledBackup, it is the resource's own status.
+    """
     problems: list[Problem] = field(default_factory=list)
     owner: Ref | None = None
-    """The service that contains this object, such as the Store of a queue. None for a service itself."""
+    """The service that contains this object, such as the Store of a queue.
+
+    It is None for a service itself, and for a resource that is not part of a service, such as a Spill.
+    """
     label: str = ""
     """The item's display name, which defaults to the name in `ref`."""
     readings: Mapping[str, float] = field(default_factory=dict)
@@ -45,7 +51,10 @@ class Item:
     """The largest message backlogs that this service has moved to its Spill (Redis server)."""
     spill_usage: SpillUsage | None = None
     has_reported_state: bool = False
-    """Whether the item is a service that has reported its own `state`, which is the one that `forebay status` shows."""
+    """Whether `state` comes from the service's own status response, and so matches what `forebay status` shows.
+
+    It is False for an item that is not a service.
+    """
 
     def __post_init__(self) -> None:
         self.label = self.label or self.ref.name
@@ -54,7 +63,7 @@ class Item:
     def service(self) -> Ref:
         """The service to call about this object, such as the Store of a queue.
 
-        For a service, it is the service itself.
+        For an object without an `owner`, such as a service, it is the object itself.
         """
         return self.owner or self.ref
 

@@ -93,7 +93,7 @@ def item_sections(item: Item, snapshot: Snapshot, kinds: Mapping[str, Kind]) -> 
 
 
 def item_details(item: Item, kind: Kind) -> list[Section]:
-    """Return the Details section of a resource's page. In Kubernetes, also return tables of its pods and conditions."""
+    """Return the last sections of a resource's page: its details, pods and conditions, as far as it has them."""
     sections: list[Section] = []
     if item.data is not None and (facts := kind.facts(item)):
         sections.append(Facts("Details", facts))

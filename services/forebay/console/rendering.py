@@ -43,7 +43,7 @@ def load_assets() -> dict[str, Asset]:
 
 
 def make_environment() -> jinja2.Environment:
-    """Return an environment that escapes markup and control characters in all text."""
+    """Return the console's Jinja2 template environment, which escapes HTML and control characters in text."""
     environment = jinja2.Environment(
         loader=jinja2.PackageLoader("forebay.console"),
         autoescape=True,

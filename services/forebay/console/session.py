@@ -60,7 +60,11 @@ class Session(Closing):
         return client
 
     async def attempt(self, call: Awaitable[T]) -> T | None:
-        """Await a call. If it fails although the service is reachable, record the error and return None."""
+        """Await a call to the service, and return its result. After a `ServiceError`, record it and return None.
+
+        `UnavailableError` and `DeadlineExceededError` are raised instead, because they suggest that the service is
+        unreachable.
+        """
         try:
             return await call
         except (UnavailableError, DeadlineExceededError):
@@ -72,7 +76,7 @@ class Session(Closing):
     def take_problems(self) -> list[Problem]:
         """Return the errors of recent service calls as `Problem` objects for display, and forget them.
 
-        All permission errors are combined into one.
+        All errors that are due to a missing access rule are combined into one.
         """
         errors, self.errors = self.errors, []
         denied = [error for error in errors if is_denial(error)]
@@ -82,7 +86,7 @@ class Session(Closing):
     def explain(self, error: ForebayError) -> Problem:
         """Convert the error of a failed service call to a `Problem` for display.
 
-        If permission was denied, it suggests an access rule to add.
+        If the call was denied for lack of an access rule, the problem suggests a rule to add.
         """
         if isinstance(error, ServiceError) and is_denial(error):
             return self._denial([error])

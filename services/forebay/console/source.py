@@ -69,12 +69,15 @@ class Pod(NamedTuple):
 
 @dataclass(frozen=True)
 class Resource:
-    """A declared resource. Its spec may be invalid."""
+    """A Forebay resource as its manifest declares it, with its status and pods. Its spec may be invalid."""
 
     ref: Ref
     spec: Mapping[str, Any]
     status: Mapping[str, Any] = field(default_factory=dict)
-    """The resource's status as the operator wrote it, or empty without an operator."""
+    """The resource's status as the operator wrote it.
+
+    Without an operator it is empty, except for a Compaction whose runs `forebay up` reports.
+    """
     problems: Sequence[Problem] = ()
     pods: Sequence[Pod] = ()
 

@@ -156,7 +156,7 @@ def _groups(nodes: Iterable[Ref], edges: Iterable[Edge]) -> Iterator[dict[Ref, N
 def _columns(refs: Iterable[Ref], edges: Sequence[Edge]) -> dict[Ref, int]:
     """Assign each node of the topology diagram a column, to the right of the nodes that send to it.
 
-    In a cycle, the first node is placed first.
+    If a cycle makes that impossible, the earliest unplaced node in `refs` is placed without waiting for its senders.
     """
     waiting: dict[Ref, list[Ref]] = {ref: [] for ref in refs}
     for edge in edges:

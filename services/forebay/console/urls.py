@@ -6,7 +6,7 @@ from forebay.console.source import Ref
 
 
 def list_url(kind: str) -> str:
-    """Return the URL of the list of a kind."""
+    """Return the URL of the console page that lists all objects of one kind, such as all queues."""
     return f"/r/{kind}"
 
 

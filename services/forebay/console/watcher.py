@@ -110,10 +110,10 @@ class Watcher:
 
     @asynccontextmanager
     async def session(self, *, shared: bool) -> AsyncIterator[Session]:
-        """Yield a session for calling the service.
+        """Yield a `Session`, which holds the gRPC clients for calling the service.
 
-        With `shared`, it is the polling session. Otherwise it is a new one that is closed after the block, so that its
-        calls cannot be retried later.
+        With `shared`, it is the session that is used for polling. Otherwise it is a new one that is closed after the
+        block, so that its calls cannot be retried later.
         """
         if self._session is None:
             raise ConsoleError(

@@ -93,7 +93,11 @@ class Table:
         return self.title.lower().replace(" ", "-")
 
     def page(self, query: Mapping[str, str]) -> TablePage:
-        """Apply the parameters `KEY.q` (words), `KEY.sort` (a column, with `-` to descend) and `KEY.page`."""
+        """Return the visible page of this table, after searching and sorting as the URL's `query` says.
+
+        Each parameter's name starts with the table's `key`. `KEY.q` has the search words, and `KEY.page` has the page
+        number. `KEY.sort` has the index of the sort column, with a leading `-` for descending order.
+        """
         if not self.interactive:
             return TablePage(self.rows, "", len(self.rows), None, False, 1, 1)
         search, sort = query.get(f"{self.key}.q", ""), query.get(f"{self.key}.sort", "")
@@ -133,7 +137,7 @@ class Facts(NamedTuple):
 
 
 def counter_facts(counters: object, names: Iterable[str]) -> dict[str, Cell]:
-    """Return the named counters that are not zero."""
+    """Return a label-value pair to display for each attribute of `counters` that is in `names` and is not zero."""
     return {f"Total {name.replace('_', ' ')}": value for name in names if (value := getattr(counters, name))}
 
 

@@ -1,4 +1,4 @@
-"""The kinds that the console shows, in the order of its navigation."""
+"""Defines `KINDS`, the kinds of object that the web console shows, in the order of its navigation menu."""
 
 from forebay.console.kinds import (
     announcer,

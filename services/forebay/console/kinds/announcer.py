@@ -1,4 +1,4 @@
-"""The Announcer and its Forwarders."""
+"""Console pages for an Announcer and its Forwarders."""
 
 from forebay.client.announcer import AnnouncerClient
 from forebay.console.formats import enum_label, format_time

@@ -1,4 +1,4 @@
-"""The ScheduledBackup and its runs, as the operator reports them."""
+"""Console page for a ScheduledBackup. It shows the backup runs that the operator reports."""
 
 from collections.abc import Iterator, Mapping
 
@@ -11,7 +11,7 @@ from forebay.runtime.monitoring.status_page import Health
 
 
 def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
-    """Build the console's view of a ScheduledBackup. Its state and health are those of the last backup run."""
+    """Build the console's view of a ScheduledBackup. Its state is that of the last backup run."""
     run = resource.status.get("lastRun")
     state, health = run_state(run) if run else Badge("no runs", Health.IDLE)
     item = Item(resource.ref, health, state, data=resource.status)
@@ -23,7 +23,7 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
 
 
 def facts(item: Item) -> dict[str, Cell]:
-    """Return the schedule, and the latest verified backup."""
+    """Return the details for a ScheduledBackup's page, such as its schedule and its latest verified backup."""
     latest = item.data.get("lastBackup", {})
     return {
         "Target": f"{item.spec('targetRef', 'kind')} {item.spec('targetRef', 'name')}",

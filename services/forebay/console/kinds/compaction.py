@@ -20,7 +20,7 @@ NO_OPERATOR = "Without a cluster, only continuous archives and thresholds of com
 
 
 def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
-    """Build the console's view of a Compaction. Its state and health are those of the last Spark run."""
+    """Build the console's view of a Compaction. Its state is that of the last Spark run."""
     run = resource.status.get("lastRun")
     state, health = run_state(run) if run else Badge("no runs", Health.IDLE)
     item = Item(resource.ref, health, state, data=resource.status)
@@ -42,7 +42,7 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
 
 
 def run_state(run: Mapping[str, Any]) -> Badge:
-    """Return the state of a run."""
+    """Return a colored label that shows the state of one run of a Compaction or ScheduledBackup."""
     return Badge(run["state"], HEALTH.get(run["state"], Health.IDLE))
 
 

@@ -1,7 +1,4 @@
-"""Console pages for detached data.
-
-That is the messages that are kept for a queue or peer that was removed from the configuration.
-"""
+"""Console pages for detached data: the messages kept for a queue or peer that is no longer configured."""
 
 from forebay.client.lifecycle import LifecycleClient
 from forebay.console.forms import Field

@@ -48,7 +48,7 @@ COUNT = Field("count", "Maximum number of messages", f"Default and limit: {MAX_R
 
 
 def queue_name(item: Item) -> str:
-    """Return the name by which its Store knows a queue."""
+    """Return the name to use for a queue in calls to its Store, which may differ from its resource's name."""
     if item.data is None and item.resource:
         return qualify(item.spec("virtualHost") or DEFAULT_HOST, item.spec("queueName") or item.ref.name)
     return item.label

@@ -37,7 +37,10 @@ async def list_retained(call: Call) -> list[Table]:
 
 
 async def delete_session(call: Call) -> str:
-    """Delete the MQTT sessions that match the form's client ID and, if one is entered, its user."""
+    """Delete the MQTT sessions that match the form's client ID and, if one is entered, its user.
+
+    The Store refuses this if several sessions have the client ID and no user is entered.
+    """
     store = call.session.client(Store)
     return tables.deletion_summary(await store.delete_session(call.form.text(CLIENT_ID), user=call.form.text(USER)))
 

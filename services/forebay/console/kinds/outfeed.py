@@ -35,7 +35,7 @@ async def observe(session: Session) -> list[Item]:
 
 
 def article_bytes(text: str) -> bytes:
-    """Convert text that a user pasted into a Usenet article with CRLF line endings. The body may be missing."""
+    """Convert pasted text to the bytes of a Usenet article, with CRLF line endings. The text may lack a body."""
     text = text.lstrip("\ufeff\n")
     whole = text if "\n\n" in text else text.rstrip("\n") + "\n\n"
     return (whole.removesuffix("\n") + "\n").replace("\n", "\r\n").encode()

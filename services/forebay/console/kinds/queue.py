@@ -94,7 +94,11 @@ def facts(item: Item) -> dict[str, Cell]:
 
 
 def bindings(item: Item) -> list[str]:
-    """Return the address patterns of a queue."""
+    """Return the routing key patterns in a queue's `spec.bindings`.
+
+    Without any, the result is the resource's name as the default pattern. It is empty instead if the queue has
+    `queueName` or `exchangeBindings`, or if its name in the Store is not the resource's name.
+    """
     declared = item.resource.spec.get("bindings") if item.resource else None
     if declared and isinstance(declared, list):
         return [str(pattern) for pattern in declared]

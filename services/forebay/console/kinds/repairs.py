@@ -139,7 +139,7 @@ REPAIR_ACTIONS = (
         offered=lambda _: False,
     ),
 )
-"""The console actions that delete or close a single object of a Store, such as an exchange.
+"""The console actions that delete or close objects of a Store, such as an exchange or a connection.
 
 The rows of the Store's tables link to them.
 """

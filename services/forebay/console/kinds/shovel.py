@@ -56,7 +56,7 @@ def facts(item: Item) -> dict[str, Cell]:
 def find_end(shovel: Item, endpoint: pb.Endpoint, snapshot: Snapshot) -> Item | None:
     """Return the console item that a Shovel's source or destination refers to: a queue, subscription or service.
 
-    Return None if that endpoint is outside this installation.
+    Return None if the console has no such item, for example because the endpoint is outside this installation.
     """
     service, (word, _, name) = shovel.ref.sibling(endpoint.kind, endpoint.name), endpoint.target.partition(" ")
     if word == "subscription" and shovel.resource:
@@ -84,7 +84,7 @@ def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
 
 
 def edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:
-    """Yield the edges from the source and to the destination."""
+    """Yield the topology diagram's arrows from a Shovel's source to the Shovel, and on to its destination."""
     if item.data is None:
         return
     rate = item.readings.get("delivered")

@@ -1,4 +1,4 @@
-"""The Store: totals of its queues, resource usage and replicas."""
+"""Console page for a Store. It shows totals over all queues, memory and disk usage, and replicas."""
 
 from collections.abc import Iterator
 
@@ -37,7 +37,8 @@ async def observe(session: Session) -> list[Item]:
 def usage(status: pb.GetStoreResponse) -> dict[str, float]:
     """Return a Store's memory and disk usage by metric key.
 
-    Resident memory is omitted if the Store is too old a release to report it.
+    Resident memory and its limit are omitted if the Store reports no limit, as when it shares its process with other
+    services.
     """
     disk = status.live_bytes + status.garbage_bytes + status.index_bytes
     resident = {"resident": status.resident_bytes, "limit": status.resident_limit} if status.resident_limit else {}
