@@ -37,7 +37,10 @@ class Gap(NamedTuple):
     size: int
 
     def describe(self, name: str, offset: int) -> str:
-        """Describe the gap for a log message. `offset` is the file position of the data that was scanned."""
+        """Describe this damaged byte range of the file `name` for a log message.
+
+        `offset` is the position in the file at which the scanned data began.
+        """
         return f"{name}: {self.size} bytes at offset {offset + self.offset} are damaged"
 
 

@@ -112,9 +112,9 @@ def encode_copy(offset: int, frames: bytes) -> bytes:
 
 
 def completed(segment: bytes, copies: Iterable[bytes], find_stored: FindStored) -> bytes:
-    """Return a log segment's content with the records that a power loss destroyed restored from `copies`.
+    """Restore the records that a log segment lost in a power failure, and return the repaired content.
 
-    It is idempotent.
+    The records come from their redundant `copies`. Repeating the repair changes nothing.
     """
     commits = sorted((_OFFSET.unpack_from(copy)[0], copy[_OFFSET.size :]) for copy in copies)
     if not commits:

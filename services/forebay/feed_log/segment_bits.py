@@ -121,9 +121,10 @@ class SegmentBits:
         return cleared
 
     def _holds_run(self, peer: int, slots: list[int]) -> bool:
-        """Return whether `slots` are consecutive article indexes, and the peer needs all of those articles.
+        """Return whether a quick check shows that the peer needs all articles at the indexes `slots`.
 
-        Consecutive indexes can be checked at once, which is faster than checking each article.
+        The check applies only to consecutive indexes in a segment that has not been compacted, and is faster than
+        checking each article. In any other case the result is False.
         """
         count = len(slots)
         if not count or not isinstance(self.slots, range) or slots != list(range(slots[0], slots[0] + count)):
@@ -194,7 +195,10 @@ class SegmentBits:
         return SegmentBits(self.number, array("H", slots), bits, width, groups)
 
     def _column(self, peer: int, first: int) -> bytes:
-        """Return one byte per entry from list position `first` on: 1 if the peer needs the article, otherwise 0."""
+        """Return one byte for each article: 1 if the peer still needs the article, and otherwise 0.
+
+        The first `first` articles that are present in the segment are skipped.
+        """
         if peer not in self.peers:
             return bytes(len(self) - first)
         return bytes(self._bits[self._byte_offset(peer, first) :: self.width]).translate(_TEST[peer & 7])
