@@ -13,7 +13,7 @@ from forebay.hosting.service_methods import allowed_methods, client_methods
 
 
 def access_warnings(services: Sequence[Service]) -> Iterator[tuple[Service, WarningRule]]:
-    """Yield the warnings about the services of one namespace, each with the service that it concerns."""
+    """Yield warnings about the access rules of one namespace's services, each paired with its service."""
     listed = {client for service in services for client in service.spec.clients} - {KUBECTL}
     restricted = {client: service for service in services for client in sorted(listed) if _restricts(service, client)}
     exported = {client for service in services for client in service.spec.exported_clients}
@@ -49,7 +49,8 @@ def _is_open(service: Service, client: str) -> bool:
 def _names(service: Service, client: str) -> bool:
     """Return whether the service's access rules name a client explicitly.
 
-    A rule counts if it has the client's name or `@clients`. A rule that only matches through a glob does not count.
+    A rule counts if it has the client's name, or if it has `@clients` and the client is listed in `spec.clients`. A
+    rule that only matches through a glob does not count.
     """
     namespace = service.metadata.namespace
     rules = with_named_clients(service.spec.access, namespace, service.spec.clients)

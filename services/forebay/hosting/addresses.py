@@ -27,7 +27,10 @@ def grpc_address(resource: ServiceResource) -> str:
 
 
 def certificate_name(directory: Path) -> str:
-    """Return a DNS name that a certificate is valid for. It is empty if there is none, or the file is unreadable."""
+    """Return a DNS name for which the certificate `tls.crt` in `directory` is valid.
+
+    The result is empty if the certificate has no DNS name, or the file is unreadable.
+    """
     from cryptography import x509
 
     try:

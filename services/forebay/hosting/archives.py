@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from forebay.runtime.config.changes import Identity
 
 POLL_SECONDS = 1.0
-"""Interval at which to look for a new configuration."""
+"""Seconds between checks for a new configuration, which may require starting or stopping archive jobs."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -56,7 +56,10 @@ def local_output(spec: CompactionSpec, data: Path) -> str:
 def job_command(
     compaction: Compaction, services: Mapping["Identity", "ServiceResource"], hosting: HostOptions
 ) -> JobCommand:
-    """Return the Spark job's arguments for a continuous archive of Stores that run in this process."""
+    """Return the Spark job's arguments for a continuous archive, or the reason why the job cannot run.
+
+    The archived Stores must run in this process.
+    """
     spec, addresses = compaction.spec, {}
     if spec.output == CompactionSpec.model_fields["output"].default:
         return JobCommand(problem="spec.output is missing; set it to a directory or a URI in object storage")
@@ -118,7 +121,7 @@ class LocalArchive:
             await asyncio.sleep(delay)
 
     async def _run(self) -> str:
-        """Run the job until it exits, and return the reason."""
+        """Run the archive's Spark job until its process exits, and return a description of why it exited."""
         ended = await run_job([*COMMAND, *self.command.arguments], self._report)
         return ended.cause
 
@@ -152,7 +155,7 @@ def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
 
 
 class LocalArchives:
-    """Runs a Spark job for each continuous archive in the manifests."""
+    """Runs a Spark job for each continuous archive in the manifests that is not suspended."""
 
     def __init__(self, services: Mapping["Identity", "ServiceResource"], hosting: HostOptions) -> None:
         self.jobs: dict[Identity, LocalArchive] = {}

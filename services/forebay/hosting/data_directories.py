@@ -19,10 +19,11 @@ def siblings(directory: Path) -> list[Path]:
 
 
 async def adopt_volume(directory: Path) -> None:
-    """Rename a data directory that was created under another namespace or name to `directory`.
+    """If the data directory `directory` is missing, rename one from another namespace or name to take its place.
 
-    A service can then use the data on a volume that was restored under a new name. Raises `ConfigurationError` if the
-    volume has several such directories, and `SettingsError` if the directory is in use.
+    A service can then use the data on a volume that was restored under a new name. A directory that differs only in its
+    namespace is preferred. Raises `ConfigurationError` if the choice is ambiguous, and `SettingsError` if the chosen
+    directory is in use.
     """
     if former := _former(directory):
         lock = DataDirectoryLock(former)

@@ -1,4 +1,7 @@
-"""The Store that `forebay up` runs without a file: the example `broker`, with the user's ports and login."""
+"""Builds the default Store that `forebay up` runs when it is given no manifest file.
+
+It is based on the example named `broker`, with the ports and the login that the user has chosen.
+"""
 
 import errno
 import os
@@ -32,7 +35,7 @@ URLS = {
     "ws": "ws://{mqtt_login}{address}/mqtt",
     "management": "http://{login}{address}/api/overview",
 }
-"""URL template for each of the default broker's listeners that require a login. `--port` can turn these off."""
+"""URL template for each of the default broker's listeners other than gRPC and health. `--port` can turn these off."""
 LISTENERS = ("grpc", "health", *URLS)
 
 
@@ -131,7 +134,7 @@ class DefaultBroker:
         return LOOPBACK if listener == "health" and self.is_public else self.host
 
     def urls(self) -> dict[str, str]:
-        """Return the address or URL for clients of each of the broker's listeners, by listener name.
+        """Return the address or URL for clients of each listener except the health port, by listener name.
 
         A password that the user has chosen is left out, since output is often logged.
         """
@@ -182,7 +185,10 @@ class DefaultBroker:
             )
 
     def check_ports(self) -> None:
-        """Raise `CliError` unless all ports are free. Otherwise a printed URL would lead to another program."""
+        """Raise `CliError` unless the broker can listen on all of its ports.
+
+        Without this check, a URL that is printed at startup could lead to another program that uses the port.
+        """
         problems = []
         options = []
         for name, address in self._addresses.items():

@@ -48,7 +48,8 @@ class Risk(NamedTuple):
 def unchosen_defaults(manifests: Manifests) -> list[Risk]:
     """Return warnings about manifest fields that were left at a risky default, in resource order.
 
-    It is not an error if a resource's parent, such as a queue's Store, is absent from the manifests.
+    The warnings also cover problems in lists of device keys, and Compaction thresholds that are too large. It is not an
+    error if a resource's parent, such as a queue's Store, is absent from the manifests.
     """
     checker = _Checker(manifests)
     return [Risk(resource, violation) for resource in manifests.resources for violation in checker.check(resource)]
@@ -149,7 +150,7 @@ def _small_volume(spill: Spill) -> Iterator[WarningRule]:
 
 
 def _unreachable_threshold(compaction: Compaction, spill: Spill | None) -> Iterator[Violation]:
-    """Warn if a Compaction's size threshold is too large to be reached in its Spill's memory.
+    """Warn if a Compaction's size threshold is at least `FILLING_PERCENT` percent of its managed Spill's memory.
 
     Compaction then starts only when the Spill is filling up.
     """

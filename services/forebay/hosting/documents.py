@@ -25,9 +25,9 @@ def build_document(manifests: Manifests, revision: int) -> ConfigDocument:
 
 
 def next_revision(directory: Path, above: int = 0) -> int:
-    """Return the next configuration revision number, and save it in the data directory.
+    """Return the next configuration revision number, and save it in the data directory unless the disk is full.
 
-    It is higher than both `above` and the number saved before.
+    The number is higher than both `above` and the number saved before.
     """
     path = directory / REVISION_FILE
     last = 0

@@ -39,10 +39,10 @@ STEADY_SECONDS = 60.0
 BACKOFF = BackoffSettings(0.1, 5.0)
 LOG, LOCK = "log", "lock"
 OWNER = "owner"
-"""Name of a file next to the Valkey server's socket that identifies the server's data directory.
+"""Name of the file that records which data directory a Valkey server's socket belongs to.
 
-The lock file in a data directory names the server's process and socket. In a copy of the directory, it still names
-those of the original, and this file reveals the mismatch.
+The file is next to the socket. It is needed to recognize a copy of a data directory, whose lock file still names the
+process and socket of the original's server.
 """
 CONTENT_LIMIT = 4096
 
@@ -50,7 +50,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class _StartError(ValkeyError):
-    """The server exited before it answered."""
+    """The embedded Valkey server exited during startup, before it had answered a request."""
 
 
 class EmbeddedValkey:
@@ -122,7 +122,10 @@ class EmbeddedValkey:
             await asyncio.sleep(self._backoff.fail())
 
     async def _run(self) -> None:
-        """Run the server until it exits, which always raises an error."""
+        """Start the Valkey server, and raise an error when it exits. This method never returns normally.
+
+        If the server fails to start and its append-only file can be repaired, it is started once more.
+        """
         self.directory.mkdir(parents=True, exist_ok=True)
         with _open_lock(self.directory / LOCK) as lock:
             await _take_over(lock, self.directory)

@@ -20,7 +20,7 @@ class HostOptions:
     tls: Path | None = None
     insecure: bool = False
     operator: str = ""
-    """Glob of the certificate names that may apply configuration."""
+    """A glob that matches the client certificate names of the callers that may apply a configuration."""
     traces: str = ""
     """OTLP endpoint. Tracing is disabled if empty."""
     drain: DrainSettings = field(default_factory=DrainSettings)

@@ -39,7 +39,12 @@ from forebay.runtime.service import ResourceService
 from forebay.util.command_errors import ConfigurationError, InputError
 
 REVISION, DOCUMENT = "revision", "document"
-"""Files of the mounted configuration: a decimal number, and the output of `forebay.runtime.config.document.encode`."""
+"""Names of two files in a pod's mounted configuration.
+
+One has the revision as a decimal number. The other has the configuration document, as encoded by
+`forebay.runtime.config.document.encode`. A large configuration has an index and several pieces instead of the document
+file.
+"""
 REMEDY = "The operator writes the configuration. The pod restarts until it is valid."
 APPLIED = "revision"
 """File in the data directory that records the last applied revision."""
@@ -63,7 +68,10 @@ class PodHost(Host):
     """
 
     def __init__(self, service: Service, settings: HostSettings, directory: Path, document: ConfigDocument) -> None:
-        """Host a service whose data is in `directory`. A document older than the last applied one is ignored."""
+        """Prepare to run a service whose data is in `directory`.
+
+        The initial configuration `document` is ignored if its revision is older than the last applied one.
+        """
         self._directory = directory
         self.min_revision = last_applied_revision(directory)
         """The lowest configuration revision that this pod may apply.
@@ -112,7 +120,10 @@ async def run(hosting: HostOptions, resource: ServiceResource, directory: Path, 
 def make_pod(
     resource: ServiceResource, service: str, directory: Path, environment: OutfeedEnvironment, tls: Path | None
 ) -> ResourceService:
-    """Create the service of a pod. `service` is the DNS name of its Service. Raises `SettingsError`."""
+    """Create the Forebay service that runs in this pod.
+
+    `service` is the DNS name of its Kubernetes Service. Raises `SettingsError`.
+    """
     identity = resource.metadata.namespace, resource.metadata.name
     if isinstance(resource, Store) and resource.spec.mirrors:
         from forebay.store.service import StoreService

@@ -16,7 +16,11 @@ STOP_OTHER = "Stop the program that listens there, such as RabbitMQ, Mosquitto o
 
 
 def bind_error(address: Address) -> int:
-    """Try to listen on an address, and return the errno of the failure, or 0 on success."""
+    """Try to listen on an address, and return the errno of the failure, or 0 on success.
+
+    If clients can reach the address as `localhost` over IPv4, the same port is also checked on the IPv6 loopback
+    address. The address counts as in use if that port is taken, because `localhost` would lead to the other program.
+    """
     try:
         for listener in bind(address):
             listener.close()

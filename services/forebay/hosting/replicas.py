@@ -30,10 +30,10 @@ If the primary fails, no published message is confirmed until its lease expires.
 
 
 def store_cluster(store: Store, service: str, tls: Path | None) -> Cluster:
-    """Return the replication cluster of this Store pod, whose name is the host name.
+    """Build the `Cluster` object through which this Store pod competes to be primary and reaches the other pods.
 
-    `service` is the DNS name of the Store's Service, which the pods' certificates contain. Requires a running event
-    loop. Raises `SettingsError` outside Kubernetes.
+    The pod is identified by its host name. `service` is the DNS name of the Store's Service, which the pods'
+    certificates contain. Requires a running event loop. Raises `SettingsError` outside Kubernetes.
     """
     from forebay.store.replication.cluster import Cluster
     from forebay.store.replication.lease import StoreLease

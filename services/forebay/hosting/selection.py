@@ -1,4 +1,7 @@
-"""Finds the services to run and the Outfeed that `--offer` feeds, and validates `--name` and `--start-later`."""
+"""Selects the services to run from the manifests, and the Outfeed that receives the articles of `--offer`.
+
+It also validates the options `--name` and `--start-later`.
+"""
 
 from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
@@ -57,7 +60,10 @@ def _cluster_only_parts(compaction: Compaction) -> Iterator[str]:
 
 
 def select_service(manifests: Manifests, model: type[R], name: str) -> R:
-    """Return the service of a kind with this NAME or NAMESPACE/NAME, or the only one. Raises `InputError`."""
+    """Return the service of the kind `model` that `name` identifies, as NAME or NAMESPACE/NAME.
+
+    An empty `name` matches every service of that kind. Raises `InputError` unless exactly one service matches.
+    """
     resources = manifests.of(model)
     kind = model.__name__
     if not resources:

@@ -104,7 +104,7 @@ class ServiceGroup:
         """Set once every service that is not delayed has started."""
         self.manifests = manifests = read_manifests(config)
         self.risks = unchosen_defaults(manifests)
-        """Warnings about default settings in the manifests that can lose messages or stop their delivery."""
+        """Warnings about risky settings in the manifests, such as defaults that can lose messages."""
         self.resources = {resource.identity: resource for resource in select(manifests)}
         warn_of_unused([config.hosting.directory(service) for service in service_resources(manifests)])
         document = build_document(manifests, next_revision(config.hosting.data))
@@ -239,7 +239,7 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
 
 
 def log_risks(risks: Sequence[Risk]) -> None:
-    """Log a warning for each of the first few risks, and a count of the rest."""
+    """Log the first few warnings about risky settings in the manifests, and the number of remaining ones."""
     for warning in summarize(risks):
         log.warning(warning)
 

@@ -1,4 +1,4 @@
-"""Lists the gRPC methods of each kind of service, and those that access rules allow a caller."""
+"""Lists the gRPC methods of each kind of service, and works out which of them a caller is allowed to call."""
 
 from collections.abc import Sequence
 from functools import cache
@@ -27,7 +27,7 @@ FILES = {
 }
 """The proto files that define the methods of each service kind."""
 REPLICATION = tuple(f"forebay.store.v1.MirrorService/{name}" for name in ("Follow", "Replicate", "GetReplica"))
-"""Replication methods, which a Store allows only to its own pods, whatever its access rules say."""
+"""Replication methods. With TLS, a Store allows them only to its own pods, whatever its access rules say."""
 LINK = "forebay.router.v1.RouterService/Link"
 """The method that links two Routers. A Router's own pods may call it without an access rule."""
 

@@ -24,9 +24,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 def limit_shutdown(drain_seconds: float) -> None:
-    """Make the process exit with status 1 unless it has exited soon after the drain timeout. This cannot be undone.
+    """Start a timer that forces the process to exit with status 1 if its shutdown takes too long.
 
-    An asyncio timeout would not cover a task that ignores its cancellation, a blocked loop, or the interpreter's exit.
+    The timer expires shortly after `drain_seconds`, and cannot be cancelled. An asyncio timeout would not cover a task
+    that ignores its cancellation, a blocked loop, or the interpreter's exit.
     """
     seconds = drain_seconds + CLOSE_SECONDS
     timer = threading.Timer(seconds, _give_up, [asyncio.get_running_loop(), seconds])

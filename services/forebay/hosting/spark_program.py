@@ -1,4 +1,4 @@
-"""The program that runs a Spark job locally: its arguments and its errors."""
+"""Builds the command-line arguments of a local Spark job, and extracts the error message of a failed job."""
 
 from collections.abc import Mapping
 from importlib.util import find_spec
@@ -10,7 +10,11 @@ PROGRAM = "forebay_spark"
 
 
 def format_options(options: Mapping[str, object]) -> list[str]:
-    """Convert options to command-line arguments. A list repeats its option, True is a flag, and no value omits it."""
+    """Convert a mapping of options to command-line arguments of the form `OPTION=VALUE`.
+
+    A list value repeats the option for each item. True gives just the option, as a flag. An option whose value is None,
+    False or an empty string is omitted.
+    """
     # Option and value are one word, because argparse takes a separate value that starts with "-" for an option.
     return [
         option if item is True else f"{option}={item}"
