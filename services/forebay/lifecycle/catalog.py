@@ -14,7 +14,10 @@ from forebay.runtime.errors import FieldViolation
 Settings = dict[str, Any]
 """Fields of a queue's or peer's spec, as a map from field name to JSON value."""
 UNDO_COPY = "deletedByClient"
-"""Key in a catalog entry's spec that marks a client-deleted queue whose data is kept in case of a mistake."""
+"""The key in a catalog entry's spec that marks the data of a queue that a client has deleted.
+
+Such data is kept in case the deletion was a mistake.
+"""
 
 
 class DataState(StrEnum):
@@ -22,15 +25,16 @@ class DataState(StrEnum):
 
     ATTACHED = "attached"
     MISSING = "missing"
-    """The queue or peer that owned this data was removed from the configuration.
+    """No configured queue or peer owns this data, usually because its resource was removed from the configuration.
 
     A new resource with the same name takes the data over.
     """
     DELETED = "deleted"
     """The queue or peer that owned this data was deleted deliberately.
 
-    Either a client deleted it, or its Kubernetes resource was deleted while the service was running. A new queue or
-    peer with the same name starts empty, and does not get this data.
+    For example, a client deleted it, or its Kubernetes resource was deleted while the service was running. A new queue
+    or peer with the same name starts empty. However, if the service itself is restored or created again, a resource
+    gets back the data that was stored under its name.
     """
     REPLACED = "replaced"
     """The queue or peer name that this data once had is now used by other data.
@@ -71,7 +75,7 @@ class CatalogEntry:
     expected: bool = False
     """Whether this queue's or peer's data should exist on disk. If so, missing data counts as a loss.
 
-    It is False until the data has been created, and while the data is being deleted.
+    It is False until the data has been created, while the data is being deleted, and if the data is not durable.
     """
 
     @property
@@ -114,10 +118,10 @@ class CatalogEntry:
 
 @dataclass
 class Catalog:
-    """The list of all data that a service stores, with the queue or peer that owns each item.
+    """The list of a service's stored data, with the queue or peer that owns each item.
 
-    Several entries can have the same queue or peer name, but at most one of them is current. The others are in the
-    state `REPLACED`.
+    The queues that clients have declared are normally not listed. Several entries can have the same queue or peer name,
+    but at most one of them is current. The others are in the state `REPLACED`.
     """
 
     kind: str
@@ -133,9 +137,9 @@ class Catalog:
     releases would take such data for abandoned and delete it.
     """
     origin: str = ""
-    """Random ID chosen when the service starts without data.
+    """A random ID of this service's data, used to recognize which backups belong to it.
 
-    Mirrors and restores keep it, so it identifies the backups of this data.
+    It is chosen when the service loads a catalog without one, as on its first start. Mirrors and restores keep it.
     """
     losses: tuple[Loss, ...] = ()
     """The data that the service has lost on its disk since an administrator last cleared this record."""
@@ -196,7 +200,7 @@ class Catalog:
         self.entries[data_id] = replace(self.entries[data_id], name=name, uid="", spec=spec, state=DataState.MISSING)
 
     def expect(self, data_ids: Iterable[str], expected: bool) -> None:
-        """Record whether the queue or peer data with these IDs should exist on disk.
+        """Record whether the queue or peer data with these IDs should exist on disk, if that data is durable.
 
         Expected data that turns out to be missing counts as a loss.
         """
@@ -210,7 +214,10 @@ class Catalog:
             self.entries[entry.id] = replace(entry, detached_seconds=entry.detached_seconds + seconds)
 
     def named(self, name: str) -> CatalogEntry | None:
-        """Return the catalog entry of the data that currently belongs to the queue or peer `name`, or None."""
+        """Return the catalog entry with the queue or peer name `name` that has not been replaced, or None.
+
+        The entry's resource may have been removed.
+        """
         return next((entry for entry in self._current() if entry.name == name), None)
 
     def attached(self) -> list[CatalogEntry]:
@@ -226,10 +233,10 @@ class Catalog:
         return [entry for entry in self.entries.values() if entry.state is not DataState.REPLACED]
 
     def _match(self, children: Sequence[ChildResource]) -> dict[str, CatalogEntry]:
-        """Return the catalog entry of the stored data for each queue or peer resource, by the resource's name.
+        """Return the catalog entries of the queue or peer resources that have stored data, by the resource's name.
 
         Data is matched by name first, and then by the resource's UID. Matching by UID finds the data of a renamed
-        resource, and data whose entry has no name.
+        resource, and data whose entry has no name. Deliberately deleted data matches only if it has the resource's UID.
         """
         by_name = {entry.name: entry for entry in self._current()}
         matches = {

@@ -16,8 +16,9 @@ def child_specs(
 ) -> Iterator[tuple[ParsedManifest, dict[str, Any]]]:
     """Yield the metadata and unvalidated spec of each StoreQueue or Peerfeed that may belong to a service.
 
-    A resource is left out only if it refers to another service that is in the document. A resource that refers to an
-    unknown service is included, so that a typo in the reference does not take its data out of service.
+    Only the service's namespace is searched, and each name is yielded once. A resource is left out if it refers to
+    another service that is in the document. A resource that refers to an unknown service is included, so that a typo in
+    the reference does not take its data out of service.
     """
     readings = [identify(manifest) for manifest in document.manifests]
     others = [

@@ -1,4 +1,4 @@
-"""Turns the damage that a service finds into entries of its record of losses."""
+"""Records the disk damage that a service finds as data losses in the service's catalog file."""
 
 from collections.abc import Callable, Sequence
 from functools import partial

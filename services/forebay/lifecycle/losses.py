@@ -18,9 +18,9 @@ MESSAGES_LOST = "MessagesLost"
 DATA_MISSING = "DataMissing"
 DAMAGE = "Damage"
 MAX_NAMED = 100
-"""Maximum number of queues or peers that have their own entry in the list of data losses.
+"""Maximum number of entries in the list of data losses that name a queue or peer.
 
-Further ones share an entry without a name.
+Further losses share one entry without a name for each reason.
 """
 REMEDY = "check the disk, restore a backup or publish again if necessary, then run `forebay losses clear`"
 

@@ -1,7 +1,7 @@
 """Opens, retains and deletes the stored data of a service's queues or peers.
 
 The service's catalog records which queue or peer owns which data, and this module acts on it. No other code deletes a
-queue or a peer's backlog.
+queue or a peer's backlog that is in the catalog.
 """
 
 import asyncio
@@ -63,9 +63,10 @@ class LifecycleBackend(Protocol):
         return set(data_ids).intersection(await self.stored())
 
     async def serve(self, entries: Sequence[CatalogEntry]) -> Mapping[str, FieldViolation]:
-        """Open the stored data of exactly these queues or peers for clients, and delete nothing.
+        """Start or keep running the queues or peers in `entries`, and stop those that are no longer listed.
 
-        Returns any configuration errors by queue or peer name.
+        No stored data is deleted. An entry with an invalid configuration may not be run. Returns the configuration
+        errors found, keyed by queue or peer name.
         """
         ...
 
@@ -95,9 +96,9 @@ class LifecycleBackend(Protocol):
         return ()
 
     def undo_copies(self) -> Sequence[DetachedData]:
-        """Return the data of client-deleted queues that is kept in case of a mistake and has no catalog entry.
+        """Return the data kept from queues that clients have deleted, except data that is already in the catalog.
 
-        Ages are as of `DetachedDataReport.aged_at`.
+        The data is kept in case a deletion was a mistake. Its ages are as of the time `DetachedDataReport.aged_at`.
         """
         return ()
 
@@ -117,7 +118,7 @@ class LifecycleBackend(Protocol):
         return ()
 
     async def restore(self, entry: CatalogEntry, name: str, *, swap: bool) -> bool:
-        """Make the data of a removed queue available again as a queue named `name` that has no resource.
+        """Restore the data of a removed queue as a client-declared queue named `name`, without a StoreQueue.
 
         This is possible if the data came from a queue that a client declared, or if `name` is such a queue. Return
         False in all other cases.
@@ -209,7 +210,7 @@ class LifecycleManager:
         tasks.spawn("retention of detached data", self._enforce_retention)
 
     async def apply(self, desired: DesiredState) -> dict[str, FieldViolation]:
-        """Open the stored data of the configured queues or peers, and take all other data out of service.
+        """Open the stored data of the configured queues or peers, and take that of removed ones out of service.
 
         Returns the configuration errors by queue or peer name.
         """

@@ -67,16 +67,16 @@ class DetachedDataReport:
         self.detached: dict[str, DetachedData] = {}
         """The retained data of removed queues or peers, by data ID, oldest first."""
         self.claimants: dict[str, str] = {}
-        """For the retained data of a removed resource, the name of a configured resource that could use it.
+        """Maps the ID of a removed resource's retained data to the name of a configured resource that could use it.
 
-        That resource defines the same queue or peer as the removed one did. The key is the data's ID.
+        The configured resource defines the same queue or peer as the removed one did.
         """
         self.aged_at = clock.monotonic()
         """Monotonic time at which the ages (`detached_seconds`) of removed queues' or peers' data were last updated."""
         self.save_error = ""
         """The error from the last attempt to save the catalog, if it failed."""
         self.losses: Sequence[Loss] = ()
-        """The service's data losses on disk, as they were last saved in its catalog file."""
+        """The data losses in the service's catalog, as of the last attempt to save it."""
         self.unrecorded: list[Loss] = []
         """Losses that are still to be added to the catalog when it is next saved."""
         self.missing_ids: set[str] = set()
