@@ -14,18 +14,24 @@ class QueueCounts:
     queue: str
     """The queue's name, qualified with its virtual host."""
     before: int = 0
-    """Number of messages in the source broker's queue when this migration run first saw the queue."""
+    """Number of messages in the source broker's queue when this migration run first saw the queue.
+
+    It includes the queue's messages that an earlier run has saved in files.
+    """
     moved: int = 0
-    """Messages that the target has confirmed."""
+    """Number of migrated messages that the target broker has confirmed."""
     possible_duplicates: int = 0
     """Number of moved messages that may be duplicates.
 
     For example, the source broker may have delivered a message before it was moved.
     """
     left: int = 0
-    """Number of messages that are still in the source broker's queue."""
+    """Number of messages that are still in the source broker's queue.
+
+    At the end of a run, it also includes the queue's messages that are still saved in files.
+    """
     is_counted: bool = True
-    """Whether the source broker reports how many messages are left in the queue."""
+    """Whether `left` is known. It may be unknown if the source broker has no statistics for the queue."""
     in_store: int | None = None
     """Number of messages in the target broker's queue when the migration ends, or None if unknown."""
     discarded: int = 0
@@ -34,7 +40,7 @@ class QueueCounts:
     They either expired or exceeded the queue's length limit.
     """
     problem: str = ""
-    """Why this queue's messages cannot be moved to the target broker, and how to fix that; empty if they can."""
+    """Why this queue's messages cannot be moved or were left behind, and how to fix that; otherwise empty."""
     notice: str = ""
     """A warning about what moving this queue's messages changes or risks."""
 

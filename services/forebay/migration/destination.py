@@ -1,4 +1,4 @@
-"""Writes the messages of another broker to one queue: the interface, and the implementation for a Store."""
+"""Defines `Writer`, which publishes migrated messages to one queue, and its implementation for a Store."""
 
 import asyncio
 import secrets

@@ -57,7 +57,10 @@ class ManifestDirectory:
     """
 
     def __init__(self, path: Path | None) -> None:
-        """Read a directory. Without a path, it is empty and cannot be written."""
+        """Read the manifest files in the directory `path`.
+
+        If `path` is None, the object starts without manifests, and `write` must not be called.
+        """
         self._path = path or Path()
         files = sorted(path.iterdir()) if path and path.exists() else []
         self._files = {
@@ -120,7 +123,10 @@ class ManifestDirectory:
         self._changed[file] = None
 
     def replace(self, title: str, manifest: Manifest | None) -> None:
-        """Change a resource, or remove it. Raises `InputError` if it is in a JSON file."""
+        """Replace the manifest of the resource `title` (`Kind/name`), or remove it if `manifest` is None.
+
+        Raises `InputError` if the resource is in a JSON file.
+        """
         document = self._documents[title]
         if document.file in self._json_files:
             problem = f"{title} must change, but {self._path / document.file} is JSON, so nothing was written"
@@ -146,7 +152,10 @@ class ManifestDirectory:
                 raise InputError(f"the result would be invalid, so nothing was written: {problem}", remedy) from None
 
     def write(self) -> None:
-        """Write the changed files. Only the owner may read one with a Secret."""
+        """Write the changed manifest files to disk.
+
+        A file that contains a Secret is made readable only by its owner.
+        """
         self._path.mkdir(parents=True, exist_ok=True)
         for name in self._changed:
             is_private = any(title_of(doc.value).startswith("Secret/") for doc in self._files[name])
@@ -159,7 +168,7 @@ class ManifestDirectory:
 
 
 def write_file(path: Path, content: bytes, *, is_private: bool) -> None:
-    """Create or replace a file, so that an interruption leaves either version."""
+    """Create or replace a file atomically, so that an interruption cannot leave it partly written."""
     path = path.resolve()
     umask = os.umask(0o077)
     os.umask(umask)
@@ -211,7 +220,10 @@ def _read_json(directory: Path) -> dict[str, list[_Document]]:
 
 
 def _resource(document: Document) -> Any:
-    """Return a document's value, or None for an object of another program. Raises `ManifestError`."""
+    """Return the manifest in a parsed document, or None if it is meant for a program other than Forebay.
+
+    Raises `ManifestError`.
+    """
     if is_foreign(document.value):
         return None
     document.check()

@@ -202,7 +202,7 @@ class Merge:
         self.changes.append(Change(KEPT, title, f"the broker no longer has it; {remedy}"))
 
     def _note_shared_logins(self) -> None:
-        """Report a conflict for each login name that both a StoreUser and an MQTT device use.
+        """Report a conflict for each login name that an imported StoreUser and an imported MQTT device both use.
 
         A Store would refuse the login of such a device. This can happen when two brokers are imported and each has a
         user named `admin`.
@@ -223,9 +223,10 @@ class Merge:
             self.changes.append(Change(action, title, detail))
 
     def _entries(self) -> dict[str, Manifest]:
-        """Return the queues, exchanges and bindings listed in this import's StoreImport manifests.
+        """Return the queues, exchanges and bindings that the directory's StoreImport manifests currently list.
 
-        Each key is a readable label, such as "queue orders".
+        Only the manifests of this import and of the broker's previous import are read. Each key is a readable label,
+        such as "queue orders".
         """
         manifests = (self.directory.get(title) for title in self._titles if title.startswith(STORE_IMPORT))
         with _reporting_invalid("a StoreImport"):

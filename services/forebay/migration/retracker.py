@@ -33,7 +33,10 @@ _TOO_LONG = f"exceeds the limit of {MAX_ENTRIES:,} entries; shorten the list"
 _FIELDS = {"uri": "url", "host": "hostHeader", "ip": "externalIp"}
 _KEYS = ("uri", "name", "ip", "host")
 _MAX_LABEL_LENGTH = 55
-"""Maximum length of one label of a name. It is below the RFC 1123 limit, to leave space for a numeric suffix."""
+"""Maximum length of each dot-separated part (DNS label) of a generated Forwarder name.
+
+It is below the RFC 1123 limit, to leave space for a numeric suffix.
+"""
 _MAX_NAME_LENGTH = 240
 _MAX_SHOWN_LENGTH = 80
 _URL_LINE = re.compile(r"^[ \t\"']*(?:bt-tracker=)?(?:https?|udp|wss?)://", re.IGNORECASE | re.MULTILINE)
@@ -51,7 +54,7 @@ class Note(NamedTuple):
 
     location: str
     subject: str
-    """The tracker's scheme and host. The rest of its URL may contain a passkey."""
+    """The scheme and host of the tracker's URL. The rest of the URL is left out, because it may contain a passkey."""
     reason: str
 
 
@@ -127,7 +130,8 @@ def _is_yaml(text: str, first_line: str) -> bool:
 def _plain_entries(lines: Iterable[str]) -> Iterator[_Entry]:
     """Yield an entry for each tracker URL in the lines of a plain text file.
 
-    A line may have several URLs, separated by spaces, by `|`, or by commas as in aria2's `bt-tracker` option.
+    A line may have several URLs, separated by spaces, by `|`, or by commas as in aria2's `bt-tracker` option. A
+    non-empty line without a URL also yields an entry, so that it is reported as unusable.
     """
     for number, line in enumerate(lines, start=1):
         urls = [word for word in _SEPARATOR.split(line.removeprefix("bt-tracker=")) if "://" in word]
@@ -262,7 +266,7 @@ def _name(fields: dict[str, str]) -> str:
 
 
 class _UniqueNames:
-    """Gives out each name once, and then name-2, name-3 and so on."""
+    """Makes Forwarder names unique, by appending `-2`, `-3` and so on to a name that is already taken."""
 
     def __init__(self) -> None:
         self._taken: set[str] = set()

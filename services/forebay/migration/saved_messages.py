@@ -20,7 +20,8 @@ DIRECTORY = "unconfirmed-messages"
 class SavedMessages:
     """Stores messages on disk during a migration, in one file for each message.
 
-    A file's first line is the queue's name as a JSON string. The rest of the file is the serialized `Message`.
+    A file's first line is the queue's name as a JSON string. The rest of the file is the serialized `Message`. The
+    migration also uses this class, with another directory, to store the bindings that it has yet to declare.
     """
 
     def __init__(self, directory: Path, broker: str) -> None:

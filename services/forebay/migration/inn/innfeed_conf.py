@@ -85,7 +85,10 @@ class Setting(NamedTuple):
     value: Value
     location: SourceLocation
     text: str
-    """The value as written, for keys that take a string: the password `0123` is not a number."""
+    """The setting's value as text, not converted to a number or a boolean.
+
+    Keys that take a string use this, so that a password such as `0123` stays intact.
+    """
 
 
 @dataclass

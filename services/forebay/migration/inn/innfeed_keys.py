@@ -7,12 +7,15 @@ from forebay.migration.inn.draft import PeerDraft
 from forebay.migration.inn.innfeed_conf import Setting
 
 Converter = Callable[[PeerDraft, Setting], None]
-"""A function that applies a setting to a draft. Raises `ValueError` if the value is invalid for the key."""
+"""A function that converts one innfeed.conf setting to fields of the Peerfeed being built.
+
+It raises `ValueError` if the value is invalid for the key.
+"""
 
 MAX_CONNECTIONS = 100
 MIN_QUEUE_SIZE = 10
 METHODS = ("free", "rate", "queue", "both")
-"""Values of `dynamic-method`, by number."""
+"""The Peerfeed's `connections.growth` value for each number that innfeed's `dynamic-method` setting can have."""
 MAX_RESPONSE_TIMEOUT = "1h"
 MAX_IDLE_TIMEOUT = "1d"
 MAX_LIFETIME = "365d"

@@ -27,7 +27,7 @@ MAX_EXPANDED_CHARACTERS = 16 << 20
 """Maximum total size of the text that variables are replaced with."""
 MAX_FLAGS = 100
 MAX_COMMAND_CHARACTERS = 4096
-"""Number of leading characters of a channel's command that are searched for innfeed."""
+"""Number of leading characters of a newsfeeds entry's command that are checked to see whether it runs innfeed."""
 _LOGICAL_LINE = re.compile(r"(?>(?:[^\\\n]++|\\(?:\n\s*+)?)*)\n?")
 _CONTINUATION = re.compile(r"\\\n\s*+")
 _SECONDS = re.compile(r"--delay(?:=|\s+)([0-9]{1,18})|-d\s*([0-9]{1,18})")
@@ -55,7 +55,7 @@ class Entry:
 
     @property
     def kind(self) -> str:
-        """The letter of the entry's T flag; `f` by default."""
+        """The feed type of this newsfeeds entry: the letter after `T` in its flags, or `f` (file) by default."""
         return next((flag[1:2] for flag in reversed(self.flags) if flag.startswith("T")), "f")
 
 

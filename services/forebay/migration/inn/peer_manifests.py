@@ -25,7 +25,7 @@ PASSWORD = "password"  # noqa: S105 - the name of a key
 
 
 class PeerManifest(NamedTuple):
-    """A Peerfeed manifest with its notes."""
+    """A generated Peerfeed manifest, with its Secret and the warnings about INN settings that were not converted."""
 
     manifest: Manifest
     secret: Manifest | None
@@ -114,7 +114,7 @@ def _violations(name: str, outfeed: str, spec: Manifest) -> list[Violation]:
 
 
 def _pattern_violations(path: Path, patterns: Iterable[str]) -> Iterator[Violation]:
-    """Yield a violation for each newsgroup pattern that does not compile, such as one with an empty `[]` range.
+    """Yield a violation for each wildmat pattern that does not compile, such as one with an empty `[]` range.
 
     The manifest's schema does not check this, so otherwise only the running service would find the error.
     """

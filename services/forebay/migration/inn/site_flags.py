@@ -8,7 +8,10 @@ from forebay.migration.inn.draft import PeerDraft, SourceLocation
 from forebay.migration.inn.newsfeeds import Entry
 
 Converter = Callable[[PeerDraft, SourceLocation, str], None]
-"""A function that applies a flag's argument to a draft. Raises `ValueError` if it cannot be converted."""
+"""A function that converts the argument of one newsfeeds flag to fields of the Peerfeed being built.
+
+It raises `ValueError` if the argument cannot be converted.
+"""
 
 _HASHFEED = re.compile(r"(@?)([0-9]+)(?:-([0-9]+))?/([0-9]+)(?:_([0-9]+))?")
 TERMINATOR_BYTES = 3
@@ -165,13 +168,13 @@ FLAGS: Mapping[str, FlagMapping] = {
 }
 """The translation of each newsfeeds flag, by its letter, or by both letters for the `A` flags."""
 SILENT = frozenset({"Aj", "Ap", "T", "W"})
-"""Flags that are ignored without a note."""
+"""The newsfeeds flags that the import ignores without warning the user."""
 
 
 def convert_flags(draft: PeerDraft, entry: Entry) -> None:
     """Convert the flags of a newsfeeds entry to settings of the Peerfeed being built.
 
-    A flag that cannot be converted produces a note for the user.
+    A flag that cannot be converted produces a note for the user, unless it is in `SILENT`.
     """
     for flag in entry.flags:
         if flag.startswith("A"):

@@ -59,11 +59,11 @@ class Translator:
         self._funnels = {entry.location: innfeed_funnel(entry) for entry in entries}
         self._peers = {name.lower(): peer for name, peer in reversed(conf.peers.items())} if conf else {}
         self._fed: set[str] = set()
-        """Names of the peers in innfeed.conf that receive articles from some entry of the newsfeeds file."""
+        """Names of the peers in innfeed.conf for which the newsfeeds file has an entry that sends to innfeed."""
         self._translation = Translation()
 
     def translate(self) -> Translation:
-        """Return a draft for every peer, and notes on what could not be converted."""
+        """Return the unvalidated Peerfeed settings of each INN peer, and warnings about what could not be converted."""
         if self._feeds:
             self._translation.notes += self._feeds.notes
             for entry in self._feeds.entries:
@@ -126,8 +126,8 @@ class Translator:
     def _convert_subscription(self, draft: PeerDraft, entry: Entry) -> bool:
         """Convert the part of a newsfeeds entry that selects articles to Peerfeed settings.
 
-        That part has newsgroup patterns, distributions and excluded sites. Return False if the entry matches no
-        newsgroup.
+        That part has newsgroup patterns, distributions and excluded sites. Return False, and convert nothing, if no
+        pattern includes newsgroups because the list is empty or has only exclusions.
         """
         me = self._feeds.me if self._feeds else None
         # innd reads the file in order, so the patterns of ME do not reach the entries above it.
@@ -180,7 +180,7 @@ def _convert_distributions(draft: PeerDraft, of_me: Sequence[str], own: Sequence
     """Set a Peerfeed's `distributions` to the Usenet distributions that two lists in newsfeeds both accept.
 
     `of_me` is the list of the special entry `ME`, which applies to all sites. `own` is the list of the peer's own
-    entry.
+    entry. If no distribution passes both lists, the Peerfeed is paused instead.
     """
     first, second = _verdicts(of_me), _verdicts(own)
     verdicts = {
@@ -211,7 +211,7 @@ def _verdicts(distributions: Sequence[str]) -> dict[str, bool]:
 
 
 def convert_settings(draft: PeerDraft, scope: Scope) -> None:
-    """Apply a peer's own and inherited settings to a draft."""
+    """Convert a peer's innfeed.conf settings, including inherited ones, to fields of the Peerfeed being built."""
     for name, key in KEYS.items():
         setting = scope.find(name) if key.convert else None
         if setting is None or key.convert is None:
@@ -240,7 +240,10 @@ def conf_notes(conf: InnfeedConf) -> Iterator[Note]:
 
 
 def without_leading_negations(patterns: list[str]) -> Iterator[str]:
-    """Drop leading `!` patterns, which have nothing to exclude."""
+    """Yield the newsgroup patterns, without the exclusions (`!` patterns) at the start of the list.
+
+    Those have no effect, because no earlier pattern includes any newsgroup.
+    """
     begun = False
     for pattern in patterns:
         begun = begun or not pattern.startswith("!")

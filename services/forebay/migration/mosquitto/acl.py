@@ -14,7 +14,10 @@ FIELDS = {"read": ("subscribe",), "write": ("publish",), "readwrite": ("publish"
 
 
 class Entry(NamedTuple):
-    """A topic filter, and the rule field that it goes into: `publish`, `subscribe` or `deny`."""
+    """One permission from a Mosquitto ACL file, as an MQTT topic filter and a field of a StoreUser's rule.
+
+    The field is `publish`, `subscribe` or `deny`.
+    """
 
     field: str
     filter: str

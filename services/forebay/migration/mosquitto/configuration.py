@@ -55,7 +55,7 @@ _REASONS = {
 
 @dataclass(eq=False)
 class Listener:
-    """A listener, with the security settings that apply to it."""
+    """A listener in Mosquitto's configuration, with its port, address and security settings."""
 
     start: Setting
     port: int = 1883
@@ -85,7 +85,10 @@ class Listener:
 
 @dataclass
 class Configuration:
-    """The settings of a broker. If a setting is repeated, the last one applies."""
+    """The parsed configuration of a Mosquitto broker.
+
+    If a setting is repeated, the last one applies, except that `listener` and `websockets_origin` lines add up.
+    """
 
     listeners: list[Listener]
     settings: Settings
@@ -93,7 +96,10 @@ class Configuration:
 
 
 def read_configuration(paths: list[Path], files: Files, notes: Notes) -> Configuration:
-    """Read files in order, and note the settings that have no equivalent. Raises `InputError`."""
+    """Parse Mosquitto's configuration files in order, and return the listeners and broker-wide settings.
+
+    A warning is added to `notes` for each setting that has no equivalent in a Store. Raises `InputError`.
+    """
     settings = list(_with_includes(paths, files))
     per_listener = any(line.name == "per_listener_settings" and line.flag() for line in settings)
     default = Listener(Setting(paths[0], 1, "listener", ""))
@@ -139,7 +145,10 @@ def _complete_default(found: Configuration, notes: Notes) -> None:
 
 
 def _with_includes(paths: Iterable[Path], files: Files) -> Iterator[Setting]:
-    """Yield the settings of each file once. As in Mosquitto, an included file cannot include others."""
+    """Yield the settings of Mosquitto's configuration files, including the files that `include_dir` names.
+
+    Each file is read only once. As in Mosquitto, an included file cannot include others.
+    """
     for path in paths:
         for setting in _unless_read(path, files):
             if setting.name != "include_dir":

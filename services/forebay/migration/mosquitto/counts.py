@@ -23,7 +23,7 @@ class StateCounts(QueueCounts):
     superseded: int = 0
     expired: int = 0
     reasons: Counter[str] = field(default_factory=Counter)
-    """Counts of the mosquitto.db items (such as sessions) that were not moved, by reason.
+    """Counts, by reason, of the mosquitto.db items (such as sessions) that the Store refused to load.
 
     At most `MAX_REASONS` different reasons are recorded.
     """

@@ -24,7 +24,7 @@ _CLIENT_PADDING = (0, 4)
 """The possible sizes in bytes of the padding in a client record, which depends on the processor."""
 _MAX_TIME = 1 << 40
 _AWAITS_ANSWER = (3, 5)
-"""The states of a message that was sent with QoS 1 or 2, and has not been acknowledged."""
+"""Mosquitto's state codes for a message that was sent with QoS 1 or 2, and has not been acknowledged."""
 _AWAITS_COMPLETION = (6, 9)
 """Mosquitto's state codes for a QoS 2 message that the subscriber has answered with PUBREC."""
 _LAST_STATE = 11
@@ -32,7 +32,10 @@ _RESTORE = "Copy it again, in binary mode and after Mosquitto has stopped, or us
 
 
 class DatabaseError(Exception):
-    """A mosquitto.db file cannot be used. The message continues a sentence that starts with the file's name."""
+    """A mosquitto.db file cannot be used.
+
+    The error text has no subject, because it is meant to be shown after the file's name.
+    """
 
     def __init__(self, problem: str, remedy: str = _RESTORE) -> None:
         super().__init__(problem)
@@ -79,7 +82,7 @@ class Subscription(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Session:
-    """A client that has asked for a persistent session."""
+    """A client's persistent MQTT session in mosquitto.db, with its subscriptions and queued messages."""
 
     client_id: str
     username: str = ""
@@ -157,7 +160,7 @@ def _check_header(data: bytes) -> None:
 
 
 class _RecordError(Exception):
-    """A record is invalid. The message continues a sentence that starts with "the record"."""
+    """A record in mosquitto.db is invalid. The error text is meant to be shown after the words "the record"."""
 
 
 class _Parser:

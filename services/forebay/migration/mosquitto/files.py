@@ -31,7 +31,7 @@ def is_configuration(path: Path, text: str) -> bool:
 
 
 def is_mosquitto_file(path: Path, text: str) -> bool:
-    """Return whether a file is one of Mosquitto's configuration, password, ACL or certificate files."""
+    """Return whether a file looks like one of Mosquitto's configuration, password, ACL or certificate files."""
     return is_configuration(path, text) or bool(_COMPANION.search(text))
 
 
@@ -40,7 +40,7 @@ class Setting(NamedTuple):
 
     file: Path
     line: int
-    """The line number, or 0 for a default that no line states."""
+    """The setting's line number in its file, or 0 for a default value that is not written in the file."""
     name: str
     value: str
 
@@ -74,7 +74,10 @@ class Setting(NamedTuple):
 
 
 def settings_of(path: Path, text: str) -> Iterator[Setting]:
-    """Yield the lines that are not comments. Raises `InputError`."""
+    """Parse a Mosquitto configuration or ACL file, and yield a `Setting` for each `NAME VALUE` line.
+
+    Comments and blank lines are skipped. Raises `InputError`.
+    """
     for number, line in enumerate(text.split("\n"), 1):
         words = line.removeprefix("\ufeff").strip().split(maxsplit=1)
         if words and not words[0].startswith("#"):

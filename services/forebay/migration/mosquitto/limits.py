@@ -43,9 +43,10 @@ def session_limits(settings: Settings, notes: Notes) -> dict[str, Any]:
 
 
 def _backlog_limits(settings: Settings, notes: Notes) -> dict[str, int]:
-    """Return per-session limits for the Store that hold a full Mosquitto session, up to the Store's maximums.
+    """Convert Mosquitto's limits on a session's queued and in-flight messages to the Store's limits.
 
-    The backlog limits are raised above Mosquitto's settings where possible, because a session can exceed those:
+    The Store's backlog limits are set higher than Mosquitto's, up to the Store's maximums, so that a full Mosquitto
+    session fits. Such a session can exceed Mosquitto's own settings:
 
     - Messages in flight do not count toward `max_queued_messages`.
     - While the client is connected, the queue may also exceed its limit by `max_inflight_messages`.

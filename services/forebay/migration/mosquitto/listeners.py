@@ -14,7 +14,7 @@ LOOPBACK = "127.0.0.1"
 
 
 def is_local(listener: Listener) -> bool:
-    """Return whether a listener accepts connections only from its own machine."""
+    """Return whether a listener's address is a loopback address, which only its own machine can reach."""
     return Address(listener.address.lower(), 0).is_loopback
 
 
@@ -85,7 +85,8 @@ def _conflict(listener: Listener, others: list[Listener]) -> str:
 def bind_address(listener: Listener, notes: Notes) -> str | None:
     """Return the IP address that the Store's listener should bind to, converted from a Mosquitto listener.
 
-    Returns None, which selects the Store's default, if Mosquitto's listener has no address or interface.
+    If Mosquitto's listener has only a host name or an interface, the result is the loopback address. If it has no
+    address or interface at all, the result is None, which selects the Store's default.
     """
     if not (listener.address or listener.value("bind_interface")):
         reason = f"outside Kubernetes it listens on {LOOPBACK}, until you set its address to 0.0.0.0"

@@ -96,7 +96,10 @@ class Migration:
                 counts.add(outcome, reason)
 
     async def _send(self, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
-        """Send a request, and retry it while the Store is down or busy. A retry loads nothing twice."""
+        """Send a request that loads MQTT sessions or messages into the Store, and return the response.
+
+        The request is retried for a limited time while the Store is down or busy. A retry does not create duplicates.
+        """
         deadline = self._clock.monotonic() + self._retry_seconds
         while True:
             try:

@@ -4,7 +4,7 @@ The connection to the source broker consumes messages, and never requeues a mess
 a quorum queue counts each requeue toward the message's delivery limit.
 
 That also applies to a message that was in transit when its consumer was cancelled. A consumer therefore requests
-exactly as many messages as the queue has ready, and is cancelled once they have all arrived.
+no more messages than the queue has ready, and is cancelled once they have all arrived.
 """
 
 import socket
@@ -45,7 +45,7 @@ class QueueError(CliError):
 class QueueDownError(QueueError, UnreachableError):
     """The broker node that hosts a queue is down or still starting.
 
-    The migration waits for that queue, and continues with the other queues meanwhile.
+    The migration continues with the other queues, and may try that queue again later.
     """
 
 
@@ -153,10 +153,10 @@ class BrokerConnection:
         return False
 
     def open(self, cluster_name: str) -> None:
-        """Open the AMQP connection and its channel, and check that it leads to the expected broker.
+        """Open the AMQP connection and its channel. Raises `InputError` if they lead to an unexpected broker.
 
-        `cluster_name` is the name that the management API has reported. Raises `InputError` if the AMQP listener
-        belongs to a different broker.
+        RabbitMQ must report `cluster_name`, which is the name that its management API has reported. For a Store, the
+        only check is that the broker is a Store.
         """
         with self._guarded():
             self._client.connect()
@@ -243,16 +243,19 @@ class SourceConnection(BrokerConnection):
         self._assembler = DeliveryAssembler(virtual_host)
         self._consumer = ""
         self._expected = 0
-        """The value that the running count of received deliveries will have once the current request is complete."""
+        """The total number of deliveries at which the current consumer has received all the messages it requested.
+
+        The total also counts the earlier deliveries on this connection.
+        """
         self._unacknowledged = 0
         super().__init__(endpoint, listener, virtual_host, self._assembler)
 
     @property
     def is_consuming(self) -> bool:
-        """Whether a consumer is still active, because `take` reached `BATCH_BYTES` before all its messages arrived.
+        """Whether an AMQP consumer is still active, and waiting for more of the messages that it requested.
 
-        Acknowledging a message in this state would free prefetch capacity, and make the broker deliver more messages
-        than were requested.
+        This happens if the method `take` returned early, because it had received `BATCH_BYTES`. Acknowledging a message
+        in this state would free prefetch capacity, and make the broker deliver more messages than were requested.
         """
         return bool(self._consumer)
 

@@ -63,7 +63,10 @@ def possible_bindings(bindings: Iterable[Binding], queues: Container[str], excha
 def missing_queues(
     queue: SourceQueue, source: Mapping[str, SourceQueue], routes: Routes, existing: Container[str]
 ) -> dict[str, SourceQueue]:
-    """Return the queue and its dead-letter queues, except those that already exist in the target broker."""
+    """Return the queue and its dead-letter queues, except those that already exist in the target broker.
+
+    A dead-letter queue is also left out if it is a stream, or is not meant to outlive its client's connection.
+    """
     missing = {} if queue.qualified_name in existing else {queue.qualified_name: queue}
     waiting = [queue]
     while waiting:
@@ -75,7 +78,7 @@ def missing_queues(
 
 
 def _outlasts_its_client(queue: SourceQueue) -> bool:
-    """Return whether a source queue is meant to outlive its client's connection, and so is worth recreating.
+    """Return whether a source queue is a classic or quorum queue that is meant to outlive its client's connection.
 
     An exclusive, auto-delete or server-named queue is not. If it were declared in the target broker, it would collect
     messages that no client ever reads.

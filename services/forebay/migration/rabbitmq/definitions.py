@@ -87,7 +87,7 @@ class Declaration(Entry):
     def is_permanent(self) -> bool:
         """Whether the queue or exchange is durable, is not auto-delete, and has no `x-expires` argument.
 
-        It then continues to exist even if no application declares it again.
+        Unless a policy makes it expire, it then continues to exist even if no application declares it again.
         """
         return self.durable and not self.auto_delete and self.arguments.get("x-expires") is None
 
@@ -152,7 +152,7 @@ class Definitions(BaseModel):
 
     @property
     def is_version_4(self) -> bool:
-        """Whether RabbitMQ 4.0 or later has written the file."""
+        """Whether the file states that it was written by RabbitMQ 4.0 or later."""
         return (self.rabbitmq_version or self.rabbit_version)[:2] not in ("", "0.", "2.", "3.")
 
     @cached_property

@@ -17,8 +17,8 @@ from forebay.util.qualified_names import qualify
 COUNT_HEADERS = ("x-delivery-count", "x-acquired-count")
 """The headers in which a quorum queue reports how often a message has been delivered.
 
-They are removed from migrated messages. The publisher did not set them, and their counts include the migration's own
-delivery attempts.
+They are removed from messages that are migrated out of a quorum queue or a Store. The publisher did not set them, and
+their counts include the migration's own delivery attempts.
 """
 _DELIVER = LONG.pack(Method.BASIC_DELIVER)
 _GET_OK = LONG.pack(Method.BASIC_GET_OK)
@@ -40,7 +40,7 @@ class Delivery(NamedTuple):
 
 
 class DeliveryAssembler:
-    """Collects the deliveries of one channel."""
+    """Assembles the AMQP frames of one channel into complete delivered messages, and buffers those."""
 
     def __init__(self, virtual_host: str) -> None:
         self.received = 0

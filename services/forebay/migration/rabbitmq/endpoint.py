@@ -1,6 +1,6 @@
-"""Where a broker's management API and AMQP listener are, and how to log in.
+"""Describes how to reach and log in to a broker's management API and AMQP listener.
 
-No error quotes a URL, since it may hold a password.
+Error messages never quote a URL as the user typed it, because it may contain a password.
 """
 
 import os

@@ -62,7 +62,7 @@ class SourceQueue(BaseModel):
 
     @property
     def is_readable(self) -> bool:
-        """Whether a move can consume from the queue, which must be classic or quorum, and not exclusive."""
+        """Whether the migration can consume from this queue: it is a classic or quorum queue, and is not exclusive."""
         return self.type in ("classic", "quorum") and not self.exclusive
 
     @property
@@ -103,7 +103,7 @@ class _ExchangeType(BaseModel):
 
 
 class InternalQueue(BaseModel):
-    """A queue that a Store keeps for itself, such as that of the delayed messages."""
+    """A queue that a Store uses internally, such as the one that holds delayed messages."""
 
     name: str
     messages: int

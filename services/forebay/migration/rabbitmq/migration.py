@@ -34,7 +34,7 @@ LISTING_SECONDS = 2.0
 STATISTICS_SECONDS = 12.0
 """Maximum seconds to wait for RabbitMQ's statistics, which it updates every five seconds by default."""
 STOP_SECONDS = 10.0
-"""Seconds that the batches in flight get to finish after a stop."""
+"""Seconds that the message batches in flight get to finish once the migration is told to stop."""
 UNACKNOWLEDGED = "a client of {source} has not acknowledged them: stop it, and run the command again"
 ARRIVED = "they arrived late, or the run was stopped: run the command again, or use --follow"
 HELD = "they wait for a retry or for their dead-letter target: use --follow until they are due"
@@ -69,7 +69,8 @@ class Migration:
     async def start(self) -> None:
         """Check that the source and target brokers answer, and read their queues.
 
-        Fail instead of retrying if a broker is down.
+        Fail instead of retrying if a broker is down. This also declares the bindings that an interrupted run has left
+        unfinished.
         """
         await self._list_target()
         await self._survey.measure(self._target_queues)
@@ -90,7 +91,7 @@ class Migration:
                 self._reap()
 
     async def follow(self, idle_seconds: float) -> None:
-        """Move messages to the target broker as they arrive, until there were none for `idle_seconds`."""
+        """Move messages as they arrive, until none could be moved for `idle_seconds` or the migration is stopped."""
         clock = self._shared.clock
         active_at = clock.monotonic()
         while not self._shared.stopping.is_set():
@@ -256,7 +257,10 @@ class Migration:
         self._target_queues = await self._target.queues()
 
     async def _retrying(self, attempt: Callable[[], Awaitable[T]]) -> T | None:
-        """Repeat a call while a broker is down. Returns None if the run is stopped first."""
+        """Await `attempt()` and return its result, retrying for a limited time while a broker is down.
+
+        Returns None if the migration is stopped first.
+        """
         shared = self._shared
         deadline = shared.clock.monotonic() + shared.retry_seconds
         while not shared.stopping.is_set():

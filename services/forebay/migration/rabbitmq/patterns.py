@@ -16,7 +16,8 @@ def split_lookahead(pattern: str) -> tuple[str, list[str]]:
     """Split the leading negative lookaheads off a regular expression.
 
     Returns the rest of the expression, and the alternatives that the lookaheads exclude. For example, `^(?!a|b).*`
-    gives `^.*` and `["a", "b"]`.
+    gives `^.*` and `["a", "b"]`. An expression that is too long, or has an unclosed lookahead or a top-level `|`, is
+    returned unchanged, with no alternatives.
     """
     rest = pattern
     excluded = []

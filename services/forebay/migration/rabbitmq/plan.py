@@ -11,7 +11,7 @@ from forebay.migration.rabbitmq.routes import Routes
 from forebay.migration.rabbitmq.targets import TargetQueue
 
 FIRST_BATCH = 16
-"""Number of messages in a queue's first batch. It is small, because their size is still unknown."""
+"""Maximum number of messages in a queue's first batch. It is small, because their size is still unknown."""
 MAX_BATCH = 2000
 """Maximum number of messages to move in one batch.
 
@@ -19,7 +19,7 @@ It equals the largest prefetch count that a RabbitMQ quorum queue allows.
 """
 LOW_DELIVERY_LIMIT = 3
 DEFAULT_DELIVERY_LIMIT = 20
-"""The delivery limit of a quorum queue that states none, as in RabbitMQ 4."""
+"""The delivery limit of a quorum queue that has none configured. It is the default of RabbitMQ 4."""
 EXCLUSIVE = "an exclusive queue belongs to its connection, and its application declares a new one"
 CONSUMED = "it has consumers in {source}: move them to {target}"
 

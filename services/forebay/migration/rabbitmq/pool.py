@@ -1,4 +1,4 @@
-"""Lends connections to a broker, and runs their blocking calls in threads."""
+"""A pool of AMQP connections to a broker, with threads in which their blocking calls run."""
 
 import asyncio
 from collections.abc import Callable
@@ -46,7 +46,10 @@ class ConnectionPool(Generic[C]):
         return await asyncio.get_running_loop().run_in_executor(self._threads, function, *arguments)
 
     async def borrow(self, virtual_host: str) -> C:
-        """Return an open connection. Raises like `BrokerConnection.open`."""
+        """Borrow an idle connection to `virtual_host` from the pool, or open a new one, and return it.
+
+        Raises the same errors as `BrokerConnection.open`.
+        """
         for connection in reversed(self._idle):
             if connection.virtual_host == virtual_host:
                 self._idle.remove(connection)

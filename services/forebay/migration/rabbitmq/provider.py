@@ -52,7 +52,7 @@ class Provider:
     async def resume(self) -> None:
         """Create the bindings that an earlier, interrupted migration did not get to create in the target broker.
 
-        This includes the bindings of queues that have no messages to move.
+        This covers the queues that are selected for migration, including those that have no messages to move.
         """
         for name in filter(self._survey.selection.includes, list(self._unfinished.files)):
             try:
@@ -79,10 +79,11 @@ class Provider:
         return list(missing)
 
     async def _provide_return_route(self, queue: SourceQueue) -> None:
-        """Copy to the target broker the fanout exchange that an earlier migration to RabbitMQ created for a queue.
+        """Recreate in the target broker the exchange through which a queue was once migrated back to RabbitMQ.
 
-        The messages that were migrated then carry the name of that exchange, and consumers republish to it when they
-        retry a message. Nothing is declared if the source broker does not have the exchange.
+        That earlier migration created a fanout exchange for the queue. Its messages still carry that exchange's name,
+        and consumers republish to it when they retry a message. Nothing is declared if the source broker does not have
+        the exchange.
         """
         name = queue.qualified_name
         route = return_route(queue)

@@ -1,4 +1,7 @@
-"""A blocking AMQP connection that declares objects in RabbitMQ, and publishes messages with encoded properties."""
+"""A blocking AMQP connection that declares queues, exchanges and bindings in RabbitMQ, and publishes to it.
+
+The AMQP properties of the messages are already encoded, and are sent unchanged.
+"""
 
 from collections.abc import Sequence
 from itertools import count
@@ -48,7 +51,7 @@ class _Confirms:
 
 
 class TargetConnection(BrokerConnection):
-    """A connection with publisher confirms."""
+    """An AMQP connection that publishes migrated messages to RabbitMQ, and waits for publisher confirms."""
 
     def __init__(self, endpoint: Endpoint, listener: Listener, virtual_host: str) -> None:
         self._confirms = _Confirms()

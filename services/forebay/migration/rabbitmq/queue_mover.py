@@ -38,7 +38,7 @@ class Shared:
 
     pool: ConnectionPool[SourceConnection]
     slots: asyncio.Semaphore
-    """A semaphore that limits the number of batches in memory."""
+    """A semaphore that limits how many queues consume and send a batch at the same time, to save memory."""
     stopping: asyncio.Event
     clock: Clock
     retry_seconds: float
@@ -128,9 +128,9 @@ class QueueMover:
 
     @property
     def saved_rejection(self) -> str:
-        """The target broker's reason for rejecting a message that the migration has saved on disk.
+        """The error text for the first message that the target broker has rejected, or an empty string.
 
-        It is empty if no saved message was rejected.
+        It is empty unless at least one of the rejected messages is saved in a file on disk.
         """
         return self.rejection if self._refused_files else ""
 
@@ -214,7 +214,10 @@ class QueueMover:
         return has_taken
 
     async def _take(self, wanted: int) -> bool:
-        """Consume the next batch into `_pending`, and return whether there were messages."""
+        """Consume the next batch into `_pending`, and return whether any message was consumed.
+
+        No new batch is started while the source queue has other consumers.
+        """
         pool = self._shared.pool
         self._connection = connection = self._connection or await pool.borrow(self.queue.vhost)
         count = 0

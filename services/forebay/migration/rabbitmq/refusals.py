@@ -21,7 +21,7 @@ _QUORUM = (
 FOREIGN_ARGUMENTS = {"classic": {*_QUORUM, *_STREAM}, "quorum": {*_CLASSIC, *_STREAM}}
 """The queue arguments that RabbitMQ refuses, by queue type, because they belong to another type.
 
-It ignores unknown arguments.
+RabbitMQ ignores arguments that it does not know.
 """
 
 

@@ -45,7 +45,7 @@ class Subject(NamedTuple):
 
 
 def make_manifest(kind: str, name: str, spec: Manifest) -> Manifest:
-    """Return a manifest without the fields that are None or an empty list."""
+    """Build the manifest of a Forebay resource, leaving out the spec fields that are None or an empty list."""
     spec = {field: value for field, value in spec.items() if value not in (None, [])}
     return {"apiVersion": API_VERSION, "kind": kind, "metadata": {"name": name}, "spec": spec}
 

@@ -65,8 +65,8 @@ class RabbitMqTarget:
     async def queues(self, counted: Collection[str] = ()) -> dict[str, TargetQueue]:
         """Return the state of all RabbitMQ queues, by name.
 
-        The message counts come from the management API, and can be a few seconds old. For the queues named in
-        `counted`, exact counts are fetched over AMQP.
+        The counts come from the management API, and can be a few seconds old. For the queues named in `counted`, the
+        exact numbers of ready messages and consumers are fetched over AMQP where possible.
         """
         found = {}
         for queue in await self.api.queues():
@@ -152,10 +152,10 @@ class RabbitMqWriter(Writer):
         self._exchange = return_exchange(queue.name)
         self._has_exchange = False
         self._replaceable = {"", self._exchange}
-        """The original exchanges of migrated messages that have already passed the check in `refused_retries`.
+        """Names of the exchanges that this writer may safely replace with its own exchange when it publishes.
 
-        This writer publishes through its own exchange instead of the original one. The check ensures that consumers who
-        may publish to the original exchange may also publish to the writer's exchange.
+        A migrated message's original exchange is added once it has passed the check in `refused_retries`. The check
+        ensures that consumers who may publish to the original exchange may also publish to the writer's exchange.
         """
         self._sent: set[int] = set()
         """The sequence numbers of the messages that were sent without an answer, which RabbitMQ may have stored."""
@@ -164,10 +164,10 @@ class RabbitMqWriter(Writer):
         self._accepted_users: set[bytes | None] = {None}
 
     async def check(self) -> None:
-        """Check that the RabbitMQ queue is accessible.
+        """Check that the RabbitMQ queue is accessible. The check is skipped if RabbitMQ is unreachable.
 
-        If the queue has no consumers, also record its current number of messages, so that dropped messages can be
-        detected later.
+        If the queue has no consumers, also start to track how many messages it should hold, so that dropped messages
+        can be detected later.
         """
         self._has_exchange = False
         with suppress(UnreachableError):

@@ -28,7 +28,7 @@ class Routes:
     def dead_letter_bindings(self, queue: SourceQueue) -> Iterator[Binding]:
         """Yield the bindings through which a queue's dead-lettered messages may be routed.
 
-        This includes the implicit binding of the default exchange.
+        This includes the implicit binding of the default exchange, if the queue has a dead-letter routing key.
         """
         exchange = queue.setting("dead-letter-exchange")
         key = queue.setting("dead-letter-routing-key")
@@ -51,7 +51,7 @@ class Routes:
         return [qualify(link.vhost, link.destination) for link in bindings if link.destination_type == "queue"]
 
     def retry_targets(self, queue: SourceQueue) -> list[str]:
-        """Return the queues that receive a delay queue's messages when their delay is over.
+        """Return the queues that may receive a delay queue's messages when their delay is over.
 
         A delay queue is one with a TTL and a dead-letter exchange. For any other queue, the result is empty.
         """

@@ -1,4 +1,4 @@
-"""Finds the queues of the source, and how many messages and consumers each has."""
+"""Finds the queues of a migration's source broker, and counts the messages and consumers of each."""
 
 import asyncio
 from collections.abc import Container, Mapping, Sequence
@@ -39,8 +39,8 @@ class Selection(NamedTuple):
 class Survey:
     """Keeps track of the source broker's queues and their message counts during a migration.
 
-    The list of queues comes from the management API, and the exact counts come from AMQP. Methods raise
-    `UnreachableError`.
+    The list of queues comes from the management API, and the exact counts come from AMQP. The methods that contact the
+    broker (`list_queues`, `update_routes` and `measure`) raise `UnreachableError` if they cannot reach it.
     """
 
     def __init__(
@@ -133,7 +133,7 @@ class Survey:
         return movable
 
     def unused_queues(self) -> set[str]:
-        """Return the names of the source queues that are empty and have an `x-expires` timeout.
+        """Return the names of the source queues that are empty and expire when unused, as with `x-expires`.
 
         The migration avoids polling these queues. Each query counts as a use, and would keep them from expiring.
         """

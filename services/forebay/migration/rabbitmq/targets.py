@@ -21,7 +21,8 @@ class TargetQueue(NamedTuple):
     discarded: int = 0
     """Total messages that the queue has discarded because they expired or exceeded its length limit.
 
-    It is 0 if the broker does not report this.
+    RabbitMQ does not report this. For it, the number is estimated from the queue's depth, or is 0 if that is not
+    possible.
     """
 
 
@@ -35,7 +36,8 @@ class Target(Protocol):
     async def queues(self, counted: Collection[str] = ()) -> dict[str, TargetQueue]:
         """Return the state of all queues of the target broker, by name.
 
-        The queues in `counted` have exact counts. The counts of other queues may be some seconds old.
+        The queues in `counted` are counted as exactly as the broker allows. The counts of other queues may be some
+        seconds old.
         """
         ...
 

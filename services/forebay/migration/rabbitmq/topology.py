@@ -1,4 +1,4 @@
-"""Converts RabbitMQ's exchanges, permanent queues and bindings to StoreImport resources.
+"""Converts RabbitMQ's exchanges, permanent queues and bindings to manifests, by default to StoreImports.
 
 A StoreImport lists objects that a Store declares once, and that clients can then change or delete.
 """
@@ -41,7 +41,10 @@ class TopologyConverter:
         """The queues, exchanges and bindings to write into StoreImport manifests, by kind and virtual host."""
 
     def convert(self) -> None:
-        """Convert all exchanges, permanent queues and bindings, and add their manifests to the resources."""
+        """Convert the exchanges, permanent queues and bindings, and add their manifests to the resources.
+
+        An object that cannot be converted is skipped with a note.
+        """
         for exchange in (*self._definitions.exchanges, *self._unlisted_exchanges()):
             if exchange.name not in BUILT_IN_EXCHANGES:
                 self._add_exchange(exchange)
@@ -67,7 +70,8 @@ class TopologyConverter:
     def _unlisted_exchanges(self) -> Iterator[Declaration]:
         """Yield the exchanges that appear in bindings but not in the export's list of exchanges.
 
-        RabbitMQ omits internal exchanges from that list, so their types are guessed from their bindings.
+        RabbitMQ omits internal exchanges from that list, so their types are guessed from their bindings. The default
+        exchange and the `amq.` exchanges are left out.
         """
         listed = {(exchange.vhost, exchange.name) for exchange in self._definitions.exchanges}
         outgoing: dict[tuple[str, str], list[Binding]] = {}

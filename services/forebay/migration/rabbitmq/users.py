@@ -18,9 +18,10 @@ LIMITS = {"max-connections": "maxConnections", "max-channels": "maxChannels"}
 
 
 def convert_users(definitions: Definitions, resources: Resources) -> None:
-    """Convert each RabbitMQ user to a StoreUser manifest and a Secret, and add them to `resources`.
+    """Convert RabbitMQ's users to StoreUser manifests and Secrets, and add them to `resources`.
 
-    The conversion never grants a permission that the user lacked in RabbitMQ.
+    A user that cannot be converted, such as one without a usable password or hash, is skipped with a note. The
+    conversion never grants a permission that the user lacked in RabbitMQ.
     """
     permissions = _permissions(definitions, resources)
     for user in definitions.users:
