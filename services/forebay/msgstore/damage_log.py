@@ -21,7 +21,10 @@ the damage if the process crashes before handling it.
 
 
 class Finding(NamedTuple):
-    """The amount of damage found in one queue index, in one Outfeed peer's articles, or in the shared files."""
+    """Counts of the unreadable messages and damaged records that were found in one part of a data directory.
+
+    A part is one queue's index, the articles stored for one Outfeed peer, or the shared files.
+    """
 
     messages: int = 0
     """Messages that could not be read."""
@@ -34,7 +37,10 @@ class Findings(NamedTuple):
 
     by_owner: dict[str, Finding]
     reports: int
-    """Total number of damage reports so far. `DamageLog.settle` compares it to detect reports that arrived later."""
+    """Total number of damage reports that the log had received when `DamageLog.take` created this object.
+
+    `DamageLog.settle` uses it to detect whether more damage was reported since.
+    """
     places: Collection[str] = ()
     """Identifiers of the damaged records that were counted for the first time."""
     unreadable: Mapping[str, Mapping[int, bytes]] = {}

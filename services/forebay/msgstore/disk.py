@@ -139,7 +139,10 @@ class CachedFile(ABC):
     """
 
     _synced_bytes = 0
-    """The size at the last successful sync through this handle."""
+    """The file's size in bytes at the last successful sync through this handle.
+
+    After a failed sync, the data beyond this offset is written again.
+    """
 
     def datasync(self) -> None:
         """Make the file's content durable. If this fails, the next call tries to sync the same content again."""

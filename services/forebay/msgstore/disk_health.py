@@ -88,7 +88,7 @@ class DiskHealth:
         return self.fail(error)
 
     def fail(self, error: OSError) -> StoreFailedError:
-        """Record an error as fatal."""
+        """Record `error` as a fatal disk error, which stops all writing, and return the exception to raise."""
         problem = f"disk error in {self._directory} ({error}): check the disk, then restart"
         return self._fault.record(StoreFailedError(problem))
 

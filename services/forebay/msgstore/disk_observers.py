@@ -14,13 +14,13 @@ class DiskObserver(Protocol):
     """Receives changes to every path in the process, on the writing thread. Its methods must not raise."""
 
     def before_write(self, path: Path) -> None:
-        """A file or directory is about to be created, or a file appended to."""
+        """Called before a file or directory is created, or before data is appended to a file."""
 
     def before_remove(self, path: Path) -> None:
         """Called before a file or directory is deleted, renamed or replaced."""
 
     def before_truncate(self, path: Path, size: int) -> None:
-        """A file is about to be cut to `size` bytes."""
+        """Called before a file is truncated to `size` bytes."""
 
 
 class DiskObservers:
@@ -52,7 +52,10 @@ class DiskObservers:
 
     @contextmanager
     def removing(self, *paths: Path) -> Iterator[None]:
-        """Notify all observers that `paths` are about to be deleted or renamed. Do that inside the `with` block."""
+        """Notify all observers that `paths` are about to be deleted, renamed or replaced.
+
+        Make that change inside the `with` block.
+        """
         with self._lock:
             for observer in self._observers:
                 for path in paths:
@@ -61,7 +64,7 @@ class DiskObservers:
 
     @contextmanager
     def truncating(self, path: Path, size: int) -> Iterator[None]:
-        """Notify all observers that a file is about to be truncated. Do that inside the `with` block."""
+        """Notify all observers that a file is about to be truncated. Truncate it inside the `with` block."""
         with self._lock:
             for observer in self._observers:
                 observer.before_truncate(path, size)

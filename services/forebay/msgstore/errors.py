@@ -8,8 +8,8 @@ class MessageStoreError(Exception):
 class DiskFullError(MessageStoreError):
     """A batch of writes does not fit on the disk, and none of it was stored.
 
-    Space that is reserved for emergencies does not count as free. Free some space, and retry. This is also raised if a
-    write fails for lack of file descriptors.
+    Space that is reserved for emergencies counts as free only for urgent writes. Free some space, and retry. This is
+    also raised if a write fails for lack of file descriptors.
     """
 
 

@@ -21,7 +21,10 @@ from forebay.util.library_log import LibraryLogger
 
 ROUND_SECONDS = 1.0
 MAX_CHECKPOINTS = 100
-"""Maximum checkpoints per round, unless space is low. They share the disk with commits."""
+"""Maximum number of queue index checkpoints in one round of background disk cleanup.
+
+The limit exists because checkpoints compete with commits for the disk. It does not apply when disk space is low.
+"""
 MAX_WORK_SECONDS = 2.0
 """Seconds after which a round of disk cleanup starts no further queue index checkpoint.
 
@@ -71,7 +74,10 @@ class Reclaimer:
         self._task = asyncio.ensure_future(self._run(clock))
 
     async def stop(self) -> None:
-        """Stop after the current round, without waiting for its file system sync."""
+        """Stop the background task that frees disk space, and wait for its current round of cleanup to end.
+
+        That round no longer waits for its file system sync.
+        """
         self._stopping.set()
         if self._task:
             self._task.cancel()

@@ -40,7 +40,7 @@ Its fields are the random marker that starts every record, the checksum, version
 """
 
 MESSAGE = 0
-"""The record kind in message files. Queue indexes define their own kinds."""
+"""Value of the `kind` header field in the records of message files. Queue indexes define their own values."""
 
 HEAD_SIZE = RECORD.size
 CHECKSUM_START = MARKER_SIZE + 4

@@ -11,7 +11,7 @@ from forebay.msgstore.disk import Disk
 
 NAME = "damaged.recorded"
 MAX_PLACES = 100_000
-"""Maximum number of damage identifiers in the file. The latest are kept."""
+"""Maximum number of entries in the file that lists already reported damage. The latest entries are kept."""
 
 
 def read(disk: Disk) -> list[str]:

@@ -23,7 +23,7 @@ class RecoveryReport:
     """
 
     clean: bool = False
-    """Whether the previous shutdown was clean, so that the index was loaded from a snapshot."""
+    """Whether a message store was restored entirely from the index that a clean shutdown saved."""
     files: int = 0
     messages: int = 0
     size_bytes: int = 0

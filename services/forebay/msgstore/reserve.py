@@ -31,7 +31,7 @@ STEP_BYTES = 64 << 10
 The amount is small, because whatever has filled the volume may use up the released space too.
 """
 MARGIN_BYTES = 1 << 20
-"""Free space in bytes that is left when the reserve grows."""
+"""Bytes of disk space that are left free when the emergency reserve grows toward its target size."""
 ATTEMPTS = 4
 
 log = LibraryLogger(__name__)
@@ -41,7 +41,7 @@ class Ballast(Protocol):
     """Placeholder disk space that can be resized, to be given up when the volume is full. Methods raise `OSError`."""
 
     def size(self) -> int:
-        """Return the allocated bytes."""
+        """Return the number of bytes of disk space that the placeholder currently occupies."""
         ...
 
     def resize(self, size: int) -> None:
@@ -63,7 +63,7 @@ class BallastFile:
         self._path = directory / NAME
 
     def size(self) -> int:
-        """Return the allocated bytes."""
+        """Return the size of the placeholder file in bytes, or 0 if the file does not exist."""
         try:
             return self._path.stat().st_size
         except FileNotFoundError:
@@ -167,9 +167,10 @@ class Reserve:
         return not self.in_use
 
     def make_room(self, size: int) -> bool:
-        """Release reserved disk space so that `size` bytes are free for a copy, and return whether they are.
+        """Release reserved disk space so that `size` bytes are free for a write, and return whether that succeeded.
 
-        A quarter of the reserve is always kept for acknowledgements.
+        This method never releases the last quarter of the reserve's target size, which is kept for acknowledgements.
+        Without a `Ballast`, the result is always False.
         """
         if self._ballast is None:
             return False

@@ -49,7 +49,10 @@ class Damage(NamedTuple):
     id: str
     """The message ID in hex if the record header is still readable, otherwise empty."""
     torn: bool
-    """Whether the range is at the end of the file, and so probably an unconfirmed write that a crash interrupted."""
+    """Whether the damage is probably an unconfirmed write that a crash interrupted.
+
+    Only a range at the end of the file can be torn, and never one that the disk failed to read.
+    """
 
     @property
     def place(self) -> str:
@@ -57,7 +60,7 @@ class Damage(NamedTuple):
         return f"{self.file} {self.offset} {self.size}"
 
     def describe(self) -> str:
-        """Return a line for a report."""
+        """Return a one-line description of the damage, with its file, size and offset."""
         return f"{self.file}: {self.size} bytes at offset {self.offset} are damaged"
 
 
@@ -203,7 +206,8 @@ class Scanner:
 def guess_marker(file: Readable) -> bytes | None:
     """Return the random bytes (marker) that start each record, as read from the file's first record.
 
-    Return None if that record is invalid. This is used when the file header, which also has the marker, is damaged.
+    Return None unless the first block of the file has a valid record with that marker. This is used when the file
+    header, which also has the marker, is damaged.
     """
     marker = file.pread(MARKER_SIZE, FILE_HEAD_SIZE)
     if len(marker) == MARKER_SIZE and next(Scanner(file, Codec(marker)).blocks(), None):

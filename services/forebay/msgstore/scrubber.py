@@ -16,7 +16,7 @@ PAUSE_SECONDS = 30.0
 """Delay before each pass over the indexes. The first delay lets clients reconnect after a start."""
 BYTES_PER_SECOND = 4 << 20
 MIN_STEP_BYTES = 64 << 10
-"""A smaller file counts as this many bytes toward the rate limit of the background scan for damage."""
+"""Minimum bytes that one scanned file counts as toward the rate limit of the background scan for damage."""
 
 log = LibraryLogger(__name__)
 
@@ -37,7 +37,7 @@ class Scrubber:
         self._task = asyncio.ensure_future(self._run(clock))
 
     async def stop(self) -> None:
-        """Stop after the current file."""
+        """Stop the background scan for damage, and wait until it has finished the file that it is reading."""
         if self._task:
             self._task.cancel()
             await asyncio.wait([self._task])

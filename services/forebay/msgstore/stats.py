@@ -9,7 +9,7 @@ class StoreStats:
 
     messages: int = 0
     flying: int = 0
-    """Bytes submitted but not yet committed."""
+    """Bytes of messages that have been submitted to the store, but are not committed to disk yet."""
     files: int = 0
     live_bytes: int = 0
     garbage_bytes: int = 0

@@ -27,7 +27,7 @@ class BufferedIndex(SlabIndex):
         self._shared: dict[bytes, int] = {}
         """Reference counts of the recent messages, which are not in the `SlabIndex` yet, by message ID.
 
-        A count of 1 is not stored.
+        A recent message that is not listed here has a count of 1.
         """
 
     def __len__(self) -> int:

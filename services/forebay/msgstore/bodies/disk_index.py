@@ -26,7 +26,7 @@ from forebay.msgstore.reserve import Reserve
 from forebay.util.aliases import renamed
 
 PAGE = 4096
-"""Entries per page returned by `pages`."""
+"""Maximum number of index entries in each list that `DiskIndex.pages` yields."""
 
 _VALUE = Struct("<QIII")
 _EPOCH = Struct("<I")
@@ -43,7 +43,7 @@ INITIAL_MAP_SIZE = 64 << 20
 """Initial size of LMDB's memory map in bytes. The map doubles whenever it is full."""
 
 RELEASE_BYTES = 256 << 10
-"""Bytes released from the disk reserve each time that a transaction does not fit."""
+"""Bytes of reserved disk space to free before retrying an LMDB transaction that failed on a full disk."""
 
 T = TypeVar("T")
 
@@ -127,9 +127,10 @@ class DiskIndex:
         return self._used
 
     def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
-        """Resume from the state that `keep` saved under the shutdown ID `mark`.
+        """Open the on-disk index that `keep` saved at the shutdown whose ID is `mark`.
 
-        Return the live data of each message file. See `MessageIndex`.
+        Return the size and number of the messages in use in each message file, by file number. If no index was saved
+        with that ID, start with an empty one and return None.
         """
         if mark is not None and self._directory.exists():
             with suppress(StoreFailedError):
@@ -161,7 +162,7 @@ class DiskIndex:
         return True
 
     def close(self) -> None:
-        """Release all resources. See `MessageIndex`."""
+        """Close the index's LMDB database if it is open."""
         if self._opened is not None:
             self._opened.close()
             self._opened = None

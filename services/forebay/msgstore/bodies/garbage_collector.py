@@ -66,7 +66,7 @@ class Collector:
         self._thread = Thread(target=self._run, name="msgstore-gc", daemon=True)
 
     def start(self) -> None:
-        """Start the thread."""
+        """Start the garbage collection thread."""
         self._shared.wake = self._work.set
         self._work.set()
         self._thread.start()
@@ -74,7 +74,7 @@ class Collector:
     def collect_lone_file(self, min_garbage: int) -> None:
         """Let the next garbage collection compact a single file that has at least `min_garbage` bytes of garbage.
 
-        Normally the collector only merges pairs of files.
+        Normally the collector only merges pairs of files. In either case, a file must be more than half garbage.
         """
         self._lone_garbage = min_garbage
         self._work.set()
@@ -152,8 +152,8 @@ class Collector:
     def _copy_pair(self, pair: Sequence[MessageFile]) -> None:
         """Copy the records that are still in use from the files in `pair` to one new message file.
 
-        The copy is verified and synced, and the index is pointed to it. Only then are the old files scheduled for
-        deletion, so that a crash loses nothing.
+        The copy is verified, and synced if syncing is enabled. The old files are scheduled for deletion only after
+        that, and after the index points to the copy, so that a crash loses nothing.
         """
         target = self._factory.create()
         try:

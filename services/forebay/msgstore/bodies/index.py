@@ -34,26 +34,24 @@ class FileUsage(NamedTuple):
     """How much of one message file is still in use: the size and number of its referenced messages."""
 
     live: int
-    """Total size of the live records in bytes."""
+    """Total size in bytes of the file's messages that are still in use, including their headers."""
     messages: int
 
 
 class MessageIndex(Protocol):
     """An index that maps each stored message's ID to its disk location and reference count.
 
-    The message store calls it under its own lock, so implementations need not be thread-safe. The writer adds messages
-    and references, garbage collection moves and deletes messages, and readers only look them up. Looking up a missing
-    ID must be cheap.
+    The message store calls it under its own lock, so implementations need not be thread-safe. Looking up a missing ID
+    must be cheap.
     """
 
     def __len__(self) -> int: ...
 
     def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
-        """Resume from the state that `keep` saved under the shutdown ID `mark`.
+        """Load the index that `keep` saved at the shutdown whose ID is `mark`. Call this before any other method.
 
-        Return the live data of each message file. This is the first method to be called.
-
-        If there is no such state, discard any content and return None.
+        Return the size and number of the messages in use in each message file, by file number. If no index was saved
+        with that ID, discard any content and return None.
         """
         ...
 

@@ -81,7 +81,7 @@ class FileHandleCache:
             log.error("a message file is missing", file=file.name)
 
     def adopt(self, file: MessageFile, handle: File) -> None:
-        """Take ownership of an open handle."""
+        """Add `handle` to the cache as the open handle of the message file `file`. The cache closes it later."""
         file.handle = handle
         self._open[file.number] = file
         self.trim()

@@ -28,7 +28,7 @@ Reading that much garbage is cheaper than another system call.
 
 
 class CacheState(Enum):
-    """The type of the `COLD` sentinel."""
+    """The type of `COLD`, the value that a read returns for a message body that is not in the page cache."""
 
     COLD = "cold"
 
@@ -103,7 +103,7 @@ class Reader:
         return [body for body in bodies if body is not COLD]
 
     def close(self) -> None:
-        """Stop the thread."""
+        """Shut down the thread pool on which `fetch` reads from disk."""
         self._pool.shutdown()
 
     def _take_buffer(self) -> memoryview:

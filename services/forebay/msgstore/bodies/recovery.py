@@ -235,7 +235,8 @@ class Recovery:
     def _marker(self, heads: dict[int, FileHead | None]) -> bytes:
         """Return the store's record marker, the random bytes that start each record.
 
-        It is the most common one in the file headers or, if all are damaged, that of the first valid record.
+        It is the most common one in the file headers or, if all are damaged, that of the first valid record. If none is
+        found, a new marker is generated.
         """
         known = Counter(head.marker for head in heads.values() if head)
         if known:

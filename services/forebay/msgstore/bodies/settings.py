@@ -14,6 +14,9 @@ class StoreSettings:
     pending: int = 64 * MEBIBYTE
     """Maximum bytes of messages that may wait to be written. Above this, `MessageStore.put` waits."""
     reserve: int = 32 * MEBIBYTE
-    """Free space that only an urgent `put` may use, so that garbage collection can run on a full disk."""
+    """Bytes of disk space that normal writes must leave free, so that garbage collection has room to run.
+
+    A call of `MessageStore.put` with `urgent` set may use this space.
+    """
     open_files: int = 256
     """Number of files kept open, in addition to those being read."""

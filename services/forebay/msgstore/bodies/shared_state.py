@@ -27,7 +27,10 @@ from forebay.msgstore.stats import StoreStats
 from forebay.util.library_log import LibraryLogger
 
 CHUNK = 256
-"""Entries processed per lock acquisition, so that a large batch does not stall readers."""
+"""Number of messages after which bulk updates and scans release the message store's lock.
+
+The limit keeps a large batch from stalling readers.
+"""
 
 log = LibraryLogger(__name__)
 
@@ -254,7 +257,7 @@ class SharedState:
             return self._numbers
 
     def add_file(self, file: MessageFile, handle: File) -> None:
-        """Register a file."""
+        """Start tracking a new or recovered message file, and cache its open `handle`."""
         with self.lock:
             self._numbers = max(self._numbers, file.number)
             self.files[file.number] = self._unsealed[file.number] = file
@@ -349,7 +352,8 @@ class SharedState:
         """Choose the message files to garbage-collect next, mark them as locked, and return them.
 
         These are the two files with the least live data among those that are more than half garbage. If there is only
-        one such file, it is chosen only if it has at least `lone_garbage` bytes of garbage.
+        one such file, it is chosen only if `lone_garbage` is given and the file has at least that many bytes of
+        garbage. No file is chosen while garbage collection is suspended.
         """
         with self.lock:
             files = heapq.nsmallest(2, self._gc_candidates.values(), key=lambda file: file.live)

@@ -19,7 +19,7 @@ from forebay.msgstore.bodies.index import Address, FileUsage, IndexEntry, Locati
 SHARDS = 1024
 """Number of hash tables that the message index is split into.
 
-Each is resized separately, so a resize takes about a millisecond at most.
+Each is resized separately, which keeps the pause for a resize short.
 """
 
 _SHARD_BITS = SHARDS.bit_length() - 1
@@ -36,9 +36,9 @@ _REMOVED = 1
 It points to an array slot with an ID that no message has, so a lookup continues past the bucket.
 """
 _MAX_BUCKETS_PER_ENTRY = 16
-"""Limit on buckets per entry for saving the hash tables.
+"""Maximum ratio of hash buckets to index entries at which the hash tables are still saved at shutdown.
 
-Emptier tables are not saved, so that a start rebuilds them smaller.
+Emptier tables are not saved, so that the next start rebuilds them at a smaller size.
 """
 
 
@@ -79,7 +79,7 @@ class _Shard:
 
     @property
     def slots(self) -> list[int]:
-        """The slots of the live entries."""
+        """Return the positions in the index's arrays of all entries that this hash table holds."""
         return [slot for slot in self.table if slot > _REMOVED]
 
 
@@ -101,7 +101,7 @@ class SlabIndex:
         self._hash: Callable[[bytes], int] = value if trusted_ids else hash
         self._shards = [_Shard(_FIRST_TABLE) for _ in range(SHARDS)]
         self._no_id = os.urandom(_ID)
-        """A random ID that overwrites the ID of each removed message in the array of IDs."""
+        """A random value that replaces the ID of a removed message, to mark its position in the arrays as unused."""
         self._ids = bytearray(_ID) + self._no_id
         self._addresses = array("Q", [0, 0])
         self._sizes = array("I", [0, 0])

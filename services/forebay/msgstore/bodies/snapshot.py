@@ -36,7 +36,7 @@ VERSION = 1
 MAGIC = b"FOREBAYX"
 TABLES_MAGIC = b"FOREBAYT"
 CHUNK = 4096
-"""Number of message index entries in each checksummed chunk of a snapshot file."""
+"""Number of message index entries in each checksummed chunk of a snapshot file. The last may have fewer."""
 
 _HEAD = Struct(">8sHH8sQIII")
 _FILE = Struct(">QQ")
@@ -93,7 +93,7 @@ class Head(NamedTuple):
     stamp: int
     files: dict[int, int]
     chunks: int
-    """The number of chunks."""
+    """The number of checksummed chunks into which the snapshot file divides its index entries."""
     start: int
     """File offset of the first chunk of index entries. All chunks but the last have the same size."""
 

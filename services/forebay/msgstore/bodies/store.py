@@ -29,15 +29,21 @@ from forebay.util.library_log import LibraryLogger
 PERSISTENT = "persistent"
 TRANSIENT = "transient"
 UNCOUNTED = "references not counted yet"
-"""The reason given for suspending garbage collection after an unclean shutdown, until `recount` has run."""
+"""The reason passed to `MessageStore.hold` to suspend garbage collection after an unclean shutdown.
+
+The suspension lasts until `recount` has rebuilt the reference counts of the messages.
+"""
 IDLE_GARBAGE_BYTES = 1 << 20
 LOW_SPACE_GARBAGE_BYTES = 64 << 10
-"""Bytes of garbage that a message file needs before `reclaim` compacts it without a second file.
+"""Minimum bytes of garbage for `reclaim` to compact a single message file when disk space is low.
 
-`IDLE_GARBAGE_BYTES` applies normally, and `LOW_SPACE_GARBAGE_BYTES` when disk space is low.
+If space is not low, `IDLE_GARBAGE_BYTES` applies instead. Normal garbage collection only merges pairs of files.
 """
 IDLE_ROUNDS = 3
-"""Number of `reclaim` calls without any change after which the store counts as idle."""
+"""Number of consecutive `reclaim` calls that must see no activity before the store counts as idle.
+
+Activity is a write, or a change in the number of stored messages.
+"""
 DEFERRED_PER_PUT = 2048
 
 log = LibraryLogger(__name__)
@@ -201,7 +207,10 @@ class MessageStore:
         return file.number if file else 0
 
     def can_defer(self, size: int) -> bool:
-        """Return whether the disk has room for the bodies that are only in the write-ahead log, plus `size` bytes."""
+        """Return whether the disk has room for the bodies that are only in the write-ahead log, plus `size` bytes.
+
+        The space in `StoreSettings.reserve` must remain free as well. The result is False after a fatal disk error.
+        """
         needed = self.deferred.size_bytes + size + self._settings.reserve
         return not self._writer.failed and needed <= self._disk.free_bytes()
 
@@ -319,7 +328,10 @@ class MessageStore:
 
     @property
     def size_bytes(self) -> int:
-        """The size of all records on disk."""
+        """Total size in bytes of the records in the message files, both those in use and garbage.
+
+        It also includes the bodies that are so far only in the write-ahead log.
+        """
         stats = self.stats
         return stats.live_bytes + stats.garbage_bytes
 

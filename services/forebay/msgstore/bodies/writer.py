@@ -41,7 +41,7 @@ def file_name(directory: str, number: int) -> str:
 
 
 def disk_size(writes: list[FlyingWrite]) -> int:
-    """Return the bytes that the records of these writes take."""
+    """Return the bytes of disk space that these messages take in a message file, including their headers."""
     return sum([write.size for write in writes]) + len(writes) * HEAD_SIZE
 
 
@@ -127,14 +127,14 @@ class WriteThrottle:
 class UrgentWrites(list[FlyingWrite]):
     """A batch of message writes that may use all free disk space, and part of the emergency reserve.
 
-    They are allowed to because they free space elsewhere.
+    This is allowed because storing these messages frees disk space elsewhere.
     """
 
 
 class _TouchedFile(NamedTuple):
     file: MessageFile
     size: int | None
-    """The file's size before the batch, or None for a new file."""
+    """The message file's size in bytes before the current batch of writes, or None if that batch created it."""
 
 
 class Writer:
@@ -155,7 +155,7 @@ class Writer:
     ) -> None:
         self._reserve = reserve
         self._lock = Lock()
-        """Guards the current file."""
+        """Serializes writes to the message file that is being appended to, and changes of which file that is."""
         self._disk = disk
         self._throttle = throttle
         self._shared = shared
@@ -171,7 +171,7 @@ class Writer:
 
     @property
     def failed(self) -> StoreFailedError | None:
-        """The error after which nothing more is written."""
+        """The fatal disk error that has stopped all writing, or None if there has been none."""
         return self.fault.error
 
     def commit(self, batch: list[list[FlyingWrite]]) -> None:

@@ -27,7 +27,7 @@ Once it is reached, no further compaction starts, because reads from the queue a
 
 T = TypeVar("T")
 Steps = Generator[None, None, None]
-"""A generator that performs a checkpoint step by step, and yields wherever a sync ends a step.
+"""The type of a generator that runs a queue index checkpoint, and yields after each step that needs a sync.
 
 A `CheckpointGroup` uses these pauses to replace the syncs of many checkpoints with one shared sync.
 """

@@ -17,9 +17,9 @@ from forebay.msgstore.errors import DiskFullError, StoreFailedError
 from forebay.msgstore.scan import PAGE
 
 MIN_MEMBERS = 16
-"""Minimum number of checkpoints that share one file system sync.
+"""Minimum number of queue index checkpoints for which one shared sync of the whole file system is used.
 
-Fewer sync their own files, because a shared sync also waits for other programs' writes.
+With fewer checkpoints, each syncs its own files, because a shared sync also waits for other programs' writes.
 """
 
 
@@ -112,8 +112,8 @@ def checkpoint_group(
 ) -> Iterator[CheckpointGroup | None]:
     """Yield a `CheckpointGroup`, in which the checkpoints of several queue indexes share their disk syncs.
 
-    The checkpoints are completed when the `with` block exits. Yield None if there are too few `members`, or if the disk
-    cannot sync all files at once. Each index then syncs its own files.
+    The checkpoints are completed when the `with` block exits normally, unless `stopping` is set. Yield None if there
+    are too few `members`, or if the disk cannot sync all files at once. Each index then syncs its own files.
     """
     barrier = disk.barrier() if _forms_group(disk, members) else None
     if barrier is None:

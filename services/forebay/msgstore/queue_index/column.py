@@ -70,7 +70,11 @@ class Column(Generic[V]):
     __slots__ = ("_span", "_zero")
 
     def __init__(self, zero: V) -> None:
-        """Create an empty column. `zero` holds a single 0, and determines the type of the values."""
+        """Create an empty array of per-message integers.
+
+        `zero` is an `array` or `bytearray` with a single 0 in it. It determines the type in which the values are
+        stored.
+        """
         self._zero: V = zero
         self._span: tuple[int, V | _Packed] = 0, zero[:0]
         """The sequence number of the first stored value, and the array of values, which may be compressed.
@@ -113,10 +117,10 @@ class Column(Generic[V]):
         return base, plain
 
     def locate(self, seqs: range) -> tuple[V, int, int, int]:
-        """Find a range of sequence numbers in the underlying array.
+        """Return the array that stores the column's values, and where the sequence numbers `seqs` are in it.
 
-        Returns the array, the sequence number of its first element, and the slice bounds of the range's allocated part.
-        To change the values, `unpack` them first.
+        The result is (array, sequence number of its first element, start index, stop index). The indexes select the
+        allocated part of `seqs` when they are used as a slice. Call `unpack` first if you want to change the values.
         """
         base, values = self._span
         start, stop = seqs.start - base, seqs.stop - base

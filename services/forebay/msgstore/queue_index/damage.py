@@ -1,4 +1,4 @@
-"""Reports the damage of one queue index."""
+"""Reports corrupt or missing data in a queue index to the data directory's `DamageLog`."""
 
 from collections.abc import Collection, Sequence
 
@@ -39,7 +39,10 @@ class IndexDamage:
         self._log.add_places(self._directory, places)
 
     def note_places(self, places: Collection[str]) -> None:
-        """Record the disk locations of the messages that were just reported, so that no scan counts them again."""
+        """Mark damaged records as already counted, so that a later scan of their file does not count them again.
+
+        `places` has one identifying string per record. Call this after their messages were reported as unreadable.
+        """
         if places:
             self._log.add(self._directory, places=places)
 

@@ -31,9 +31,9 @@ _HEADS = Struct(RECORD.format + PUBLISH_HEAD.format.removeprefix(">"))
 """Binary layout of the fixed-size fields in a message's index record, which precede any message body."""
 
 _SLACK = 8192
-"""Bytes to read from the start of the last requested record, whose length is not known in advance.
+"""Extra bytes to read from a segment file, counted from the offset of the last requested record.
 
-This is usually enough for the whole record.
+That record's length is not known in advance, but this is usually enough for all of it.
 """
 
 

@@ -67,7 +67,10 @@ class Expiries:
         self._block_minimums = block_minimums
 
     def next_expiry(self, seqs: range) -> int:
-        """Return a lower bound on the earliest expiry of the unacknowledged entries in a range, or 0 for none."""
+        """Return a lower bound on the earliest expiry of the unacknowledged entries in a range, or 0 for none.
+
+        Entries that `take` has already reported as expired do not count.
+        """
         found = 0
         for block, part in _blocks(seqs):
             next_expiry = self._block_minimums.get(block, 0)
@@ -97,7 +100,10 @@ class Expiries:
         return min((expiry for _, expiry in self._held(seqs)), default=0)
 
     def _held(self, seqs: range, *, taken_too: bool = False) -> Iterator[tuple[int, int]]:
-        """Yield the sequence number and expiry time of each unacknowledged entry that has one."""
+        """Yield the sequence number and expiry time of each unacknowledged entry in `seqs` that has one.
+
+        Entries that `take` has already reported as expired are left out, unless `taken_too` is true.
+        """
         times, base, start, stop = self._times.locate(seqs)
         stored = range(base + start, base + min(stop, len(times)))
         taken = bytes(len(stored)) if taken_too else self._taken.read(stored)

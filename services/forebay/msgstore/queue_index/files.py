@@ -37,7 +37,10 @@ class IndexFile(NamedTuple):
     head: FileHead | None
     """The file's header, or None if it is damaged."""
     guess: bytes | None
-    """The random bytes that start each record, as read from the first record if the file header is damaged."""
+    """The record marker found in the file's first record, as a fallback if the file header is damaged.
+
+    The marker is the random value that starts every record. None if the header is intact or no marker was found.
+    """
 
 
 class IndexDirectory:

@@ -12,7 +12,7 @@ A fully acknowledged segment file is deleted without being read, and a mostly ac
 Each new journal starts with the next sequence number and the queue's named counters, such as each publisher's highest
 sequence number. These values could not be derived from the messages, which may all have been deleted.
 
-`close` writes a summary of the segment files, so that the next recovery need not read them.
+Unless the segment files are small, `close` writes a summary of them, so that the next recovery need not read them.
 """
 
 import errno
@@ -95,7 +95,7 @@ messages. Recovery therefore has to read only the messages after the last bounda
 """
 
 CROWDED_DIVISOR = 32
-"""Divisor for a queue's journal size limits when more queues are active than can keep a journal open.
+"""Factor by which a queue's journal size limits are reduced when too many journal files are open.
 
 It applies to a queue whose journal file had to be closed to stay within the limit of open files. That queue then
 checkpoints sooner, because thousands of full-size journals could fill the disk.
@@ -118,9 +118,10 @@ class LevelGroup(Protocol):
         """Add the queue indexes in `levels`, one per priority level, so that they share the queue's counters."""
 
     def take(self) -> None:
-        """Select the unwritten changes of the priority levels above 0 for the next commit.
+        """Select, for the next commit, the unwritten changes of the queue's priority levels above 0.
 
-        They must be written together with the queue's named counters, which may count their messages.
+        The queue's named counters, such as a publisher's sequence number, may already reflect messages in those levels.
+        Those messages must therefore be written together with the counters.
         """
 
     def write(self, index: "QueueIndex", taken: JournalPosition, *, sync: bool) -> None:
@@ -229,17 +230,16 @@ class QueueIndex:
         self._written_seq = self.next_seq
         """One past the highest sequence number that has been written to disk."""
         self.taken = self._buffer.end()
-        """Marks the end of the changes that `take` last selected for writing to the journal."""
+        """The journal position up to which the last call of `take` selected changes for writing."""
         self.incomplete = recovery.incomplete()
-        """Whether a journal or segment file was missing or truncated when the index was opened."""
+        """Whether the journal was missing, or a segment file was missing or truncated, when the index was opened."""
         self._report_recovered_damage()
         self.recovered_bytes = self._totals.message_bytes
         """Total size in bytes of the messages that were in the queue after the index was recovered."""
         self.saved_section = recovery.saved_section
-        """How far this index's own files have caught up with the shared write-ahead log.
+        """Serial number of the last set of changes in the write-ahead log that this index's own files include.
 
-        The log numbers each set of changes (section) that this index commits. This is the number of the last set that
-        the files include.
+        The changes that an index contributes to one commit are called a section, and are numbered per index.
         """
         self._finish_recovery(recovery)
         self.report.messages = len(self)
@@ -433,10 +433,10 @@ class QueueIndex:
         return [change.mark for change in self._buffer.waiting if change.mark]
 
     def seqs_after_marks(self) -> list[range]:
-        """Return the sequence numbers of the recovered messages that the queue's counters may not reflect.
+        """Return the sequence numbers of recovered messages whose counter updates may have been lost in a crash.
 
-        A queue stores named counters, such as each publisher's highest sequence number. These messages follow the last
-        counter record in the journal, so a crash may have lost their counter updates.
+        A queue stores named counters (marks), such as each publisher's highest sequence number. The returned messages
+        follow the last counter record in the journal, so the counters may not reflect them.
         """
         return list(self._unmarked)
 
@@ -470,11 +470,11 @@ class QueueIndex:
     def write_level(
         self, taken: JournalPosition, *, sync: bool, copies: Sequence[MarkCopy] = (), with_carried: bool = False
     ) -> None:
-        """Write this index's changes up to the position `taken`, without the queue's other priority levels.
+        """Write the changes of this one priority level to its journal, up to the position `taken`.
 
-        `SharedMarks` uses the options to store the named counters that all levels share. `copies` are copies of
-        counters to append to this journal. `with_carried` makes level 0 write the counters that so far only other
-        levels have on disk.
+        The options are for `SharedMarks`, which stores the named counters that all levels of a queue share. `copies`
+        are copies of counters to append to this journal. `with_carried` makes level 0 also write the counters that are
+        so far on disk only in other levels' journals.
         """
         with self._writing():
             self._append(taken, copies, with_carried=with_carried)
@@ -547,7 +547,10 @@ class QueueIndex:
         self.stats.journal_writes += sum(change.records for change in changes)
 
     def _append_records(self, buffers: list[bytes], size: int, *, new_data: bool, urgent: bool) -> None:
-        """Append records to the journal. Only writes that help to free space may use the disk reserve."""
+        """Append encoded records to the journal, using the emergency reserve of disk space where that is allowed.
+
+        The reserve may be used if the records add no new data, as with acknowledgements, or if `urgent` is set.
+        """
         reserve = self._reserve
         if not new_data:
             reserve.retry(lambda: self._journal.append(buffers), size)
@@ -578,7 +581,9 @@ class QueueIndex:
         self.write(self.take() or JournalPosition(0))
 
     def checkpoint(self, *, taken_only: bool = False) -> None:
-        """Move the journal's records to the segment files. Raises like `sync`, and then keeps the journal.
+        """Run a checkpoint, which moves the changes in the journal to the segment files.
+
+        Raises the same errors as `sync`. The journal is kept if the checkpoint fails.
 
         With `taken_only`, new entries and counter updates that are not in the journal yet are left for a later `write`.
         The message bodies that they refer to may not be stored yet.
@@ -588,7 +593,8 @@ class QueueIndex:
     def reclaim(self, group: CheckpointGroup | None = None) -> None:
         """Run a checkpoint if it would free enough disk space, or free memory while the indexes exceed their budget.
 
-        Only changes that are already written are included. It is safe to call at any time. Raises like `checkpoint`.
+        New entries and counter updates that are not written yet are left out, so it is safe to call at any time. Raises
+        like `checkpoint`.
         """
         with self._buffer_lock:
             segments = self._table.segments()
@@ -600,7 +606,7 @@ class QueueIndex:
             self._usage.skip(self._files.directory)
 
     def _save_written(self, group: CheckpointGroup | None) -> None:
-        """Run a checkpoint that covers only the changes that are already written to the journal.
+        """Run a checkpoint that leaves out the new entries and counter updates that are not in the journal yet.
 
         `group` is ignored. Only an index that uses the shared write-ahead log can wait for a group of checkpoints.
         """
@@ -786,7 +792,7 @@ class QueueIndex:
     def next_expiry(self, seqs: range) -> int:
         """Return the earliest time at which a message in `seqs` may expire, or 0 if none expires.
 
-        The real expiry may be later.
+        The real expiry may be later. Messages that `take_expired` has already reported do not count.
         """
         with self._buffer_lock:
             return self._table.next_expiry(seqs)
@@ -831,7 +837,7 @@ class QueueIndex:
 
     # Shutdown
     def close(self) -> None:
-        """Sync the index, run a checkpoint, and close the files.
+        """Sync the index, run a checkpoint if one is needed, and close the files.
 
         The checkpoint is skipped if disk space or time runs out. Recovery then replays the changes from the journal.
         """

@@ -20,9 +20,9 @@ _POSITION = attrgetter("position")
 
 
 class JournalPosition(NamedTuple):
-    """A point in the sequence of a queue index's changes, up to which they are to be written.
+    """A position in a queue index's buffer of changes, which tells `write` how many of them to write.
 
-    It stays valid if that write fails.
+    The position stays valid if that write fails.
     """
 
     upto: int
@@ -30,7 +30,7 @@ class JournalPosition(NamedTuple):
 
 
 class Urgent(JournalPosition):
-    """Marks the end of the changes to write, and lets that write use the emergency reserve of disk space.
+    """A `JournalPosition` that allows the write up to it to use the emergency reserve of disk space.
 
     It is for new messages that free disk space elsewhere once they are written.
     """
@@ -39,7 +39,7 @@ class Urgent(JournalPosition):
 
 
 class Removals(JournalPosition):
-    """Marks the end of the changes to write, and limits that write to acknowledgements and deliveries.
+    """A `JournalPosition` that restricts the write up to it to acknowledgements and delivery counts.
 
     New messages and updates of the queue's named counters stay in the buffer.
     """
@@ -131,7 +131,10 @@ class Journal:
         self._size = self._file.size()
         self._closed = False
         self.initial_size = FILE_HEAD_SIZE
-        """Size of the journal's header and initial records, which a checkpoint would write again."""
+        """Bytes that the journal's file header and initial records take.
+
+        A checkpoint cannot free these bytes, because it writes them again in the new journal.
+        """
         self.unsynced = False
         """Whether there are appended records that have not been synced."""
 

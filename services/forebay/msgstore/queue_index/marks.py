@@ -6,7 +6,10 @@ from forebay.msgstore.queue_index.records import encode_mark
 from forebay.msgstore.record import Codec
 
 MAX_MARKS = 10_000
-"""Maximum number of named counters (marks) per queue. The least recently set is evicted."""
+"""Maximum number of named counters (marks) per queue, apart from those whose name begins with `PINNED`.
+
+Above the limit, the least recently set counter is evicted.
+"""
 PINNED = b"\xff"
 """Name prefix of the queue counters (marks) that are never evicted by the `MAX_MARKS` limit.
 
@@ -32,9 +35,11 @@ class QueueMarks:
         self._values: dict[bytes, int] = {}
         self._pinned: dict[bytes, int] = {}
         self.after_last_mark: list[range] = []
-        """Sequence numbers of the messages that follow the last increase of a named counter in the journal.
+        """Sequence numbers of the replayed messages that the queue's named counters may not reflect yet.
 
-        Recovery fills this list while it replays the journal.
+        Recovery fills this list while it replays the journal. It has the messages that follow both the last boundary
+        record, which confirms that the counters are up to date, and the last increase of a counter that is not
+        `PINNED`.
         """
 
     def set(self, name: bytes, value: int) -> None:

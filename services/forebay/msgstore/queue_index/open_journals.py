@@ -21,7 +21,10 @@ Without a limit, the checkpoints of thousands of queues would exceed the shutdow
 
 
 class OpenJournals:
-    """The journals that are open, each represented by the function that closes its file. Thread-safe."""
+    """Limits the number of open queue journal files, by closing the least recently used one. Thread-safe.
+
+    Each open journal is represented by the function that closes its file.
+    """
 
     def __init__(self) -> None:
         self._lock = Lock()

@@ -50,7 +50,10 @@ cases, messages go to the shared message store.
 PUBLISH_HEAD = Struct(">BxxxIQ")
 """The fixed part of a publish record's body: flags, size and expiry."""
 _PUBLISH_SUMMED = Struct(">BBxxIQ16sBxxxIQ")
-"""The fields of a publish record between the checksum and the embedded message."""
+"""Binary layout of the fixed-size fields that follow the checksum in a message's index record.
+
+The checksum covers them. They are followed by the message body, if that is stored in the index.
+"""
 _PUBLISH_RECORD = Struct(f">8sI{_PUBLISH_SUMMED.size}s")
 """Binary layout of a message's index record, without the message body.
 

@@ -37,7 +37,10 @@ ENTRY_BYTES = HEAD_SIZE + PUBLISH_HEAD.size
 """Size of a publish record without an embedded body."""
 
 ENTRY_OVERHEAD, BATCH_OVERHEAD = 140, 600
-"""Estimated memory of the Python objects of an unsaved entry, and of a batch of them."""
+"""Estimated memory overhead in bytes of each entry, and of each batch, that awaits a checkpoint.
+
+The overhead is the size of the Python objects that hold them.
+"""
 
 _MAX_LENGTH = 0xFFFF
 _NONE, _PUBLISHED, _ACKNOWLEDGED = 0, 1, 2
@@ -181,7 +184,7 @@ class Segment:
         self.live = 0
         """Number of unacknowledged messages in this segment."""
         self.live_bytes = 0
-        """Total size of the publish records of the unacknowledged entries."""
+        """Total size in bytes of the index records of this segment's unacknowledged messages."""
         self.message_bytes = 0
         """Total size in bytes of the segment's unacknowledged messages, wherever their bodies are stored."""
         self.has_file = False
@@ -194,7 +197,10 @@ class Segment:
         Such a segment is left out of the summary file, so that each start scans it and reports the damage again.
         """
         self.unverified = False
-        """Whether the segment was loaded from a summary, and its file has not been scanned since."""
+        """Whether the segment's file still has to be scanned for damage.
+
+        This is set when recovery loads the segment from the summary file instead of reading the segment's own file.
+        """
         self.stored = False
         """Whether any message of this segment, even an acknowledged one, has had its body in the message store."""
         self.unsaved = UnsavedChanges()
@@ -236,7 +242,11 @@ class Segment:
         expiries: "array[int] | None",
         lengths: "array[int]",
     ) -> None:
-        """Replay consecutive publish records found at these offsets in the segment file."""
+        """Add consecutive messages that recovery has found in the segment's file to the in-memory state.
+
+        `first` is the first sequence number. The arrays have each message's file offset, size and expiry time, and the
+        length of its body if that is stored in the index.
+        """
         seqs = range(first, first + len(offsets))
         # In a segment file, a record that follows the acknowledgement of its number was written by `republish`.
         self.release(seqs)
@@ -303,7 +313,11 @@ class Segment:
 
     # Summaries
     def summarize(self, file_size: int) -> SegmentSummary | None:
-        """Return the segment's summary, or None unless its file has all changes and is believed to be intact."""
+        """Return the segment's summary, or None if it cannot be summarized.
+
+        A summary requires that the segment has unacknowledged messages, and that its file has all changes and is
+        believed to be intact.
+        """
         if not self.live or self.unsaved or self.damaged or self.flawed:
             return None
         try:
@@ -430,11 +444,17 @@ class Segment:
                 first = stop
 
     def next_expiry(self, seqs: range) -> int:
-        """Return a lower bound on the earliest expiry of the unacknowledged entries in a range, or 0 for none."""
+        """Return a lower bound on the earliest expiry of the unacknowledged entries in a range, or 0 for none.
+
+        Entries that `take_expired` has already reported do not count.
+        """
         return 0 if self._expiries is None else self._expiries.next_expiry(seqs)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
-        """Return the expired, unacknowledged sequence numbers in a range. Each is returned only once."""
+        """Return the expired, unacknowledged sequence numbers in a range.
+
+        Each is returned only once, unless its expiry time is set again.
+        """
         return [] if self._expiries is None else self._expiries.take(seqs, now)
 
     def set_expiries(self, first: int, expiries: "array[int]") -> None:
@@ -592,7 +612,7 @@ class Segment:
 
 
 def segment_range(number: int, next_seq: int) -> range:
-    """Return the sequence numbers of a segment that have been used."""
+    """Return the range of sequence numbers that segment `number` covers, but only those below `next_seq`."""
     return range(number * ENTRIES, min((number + 1) * ENTRIES, next_seq))
 
 
@@ -639,7 +659,10 @@ class SegmentSave(NamedTuple):
     segment: Segment
     unsaved: UnsavedChanges
     done: bool
-    """Whether the segment has no unacknowledged entries, so that its file can be deleted."""
+    """Whether the segment has no unacknowledged entries, so that the checkpoint can drop it without writing it.
+
+    `QueueIndex` resets this to False for a segment that still has a file.
+    """
 
 
 class SegmentTable:

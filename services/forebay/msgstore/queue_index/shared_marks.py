@@ -49,12 +49,13 @@ class SharedMarks:
         Each index adds and removes itself while it holds its own lock.
         """
         self._lock = RLock()
-        """Guards the order in which the priority levels are written."""
+        """Serializes the writes of the queue's priority levels, so that they reach the disk in the required order."""
 
     def add(self, levels: Sequence[QueueIndex]) -> None:
         """Make the indexes in `levels` share the queue's named counters.
 
-        Level 0 must come first. Counter values that were saved in the journals of the other levels are restored.
+        Level 0 must come first, unless it was added earlier. Counter values that were saved in the journals of the
+        other levels are restored.
         """
         with self._lock:
             copies = sorted(copy for level in levels for copy in level.join(self))
@@ -63,9 +64,10 @@ class SharedMarks:
             self._carry(marks)
 
     def take(self) -> None:
-        """Select the unwritten changes of the priority levels above 0 for the next commit.
+        """Select, for the next commit, the unwritten changes of the queue's priority levels above 0.
 
-        They must be written together with the queue's named counters, which may count their messages.
+        The queue's named counters, such as a publisher's sequence number, may already reflect messages in those levels.
+        Those messages must therefore be written together with the counters.
         """
         for level in list(self.unsynced):
             level.take()
@@ -73,7 +75,8 @@ class SharedMarks:
     def write(self, index: QueueIndex, taken: JournalPosition, *, sync: bool) -> None:
         """Write the changes of `index`, one priority level of the queue, up to the journal position `taken`.
 
-        Pending updates of the queue's named counters are written first.
+        The updates of the queue's named counters that were selected for this commit are written first. That step is
+        skipped if `taken` is 0, or limits the write to acknowledgements and deliveries (`Removals`).
         """
         with self._lock:
             if taken.upto and not isinstance(taken, Removals):
@@ -146,7 +149,8 @@ def share_marks(levels: Sequence[QueueIndex]) -> None:
 def common_marks(levels: Sequence[Mapping[bytes, int]]) -> dict[bytes, int]:
     """Merge the named counters of a queue whose priority levels each store their own copy of all counters.
 
-    The copies can differ after a crash between the writes of two levels, so the lowest value is used.
+    The copies can differ after a crash between the writes of two levels. The lowest value is therefore used, and a
+    counter that some level lacks is dropped. A `PINNED` counter instead gets its value from the last level that has it.
     """
     pinned = {name: value for marks in levels for name, value in marks.items() if name.startswith(PINNED)}
     common = [name for name in levels[0] if all(name in marks for marks in levels)]

@@ -2,9 +2,9 @@
 
 With the summary, the next start does not have to read the index's segment files.
 
-`index.summary` has one record for each segment whose file includes all its changes. The records have the header that
-`msgstore.record` defines. Its stamp field is the segment's number. Its ID field holds the number and the size of the
-last journal, 8 bytes each. The body is as follows, with sizes in bytes:
+`index.summary` has one record for each non-empty segment whose file includes all its changes and has no known damage.
+The records have the header that `msgstore.record` defines. Its stamp field is the segment's number. Its ID field holds
+the number and the size of the last journal, 8 bytes each. The body is as follows, with sizes in bytes:
 
     file size 8 | unacknowledged entries 4 | bytes of their bodies in the index 8 | bytes of all their bodies 8 |
         whether any body is in the message store 1 | number of blocks 2
@@ -31,7 +31,7 @@ from forebay.util.library_log import LibraryLogger
 NAME = "index.summary"
 MAGIC = b"FOREBAYU"
 SEGMENT = 1
-"""The record kind of a segment's summary."""
+"""Value of the `kind` header field in each record of the summary file. A record describes one segment."""
 
 MIN_SUMMARIZED_BYTES = 8192
 """Total size of the segment files below which no summary is written, because scanning them is as quick."""

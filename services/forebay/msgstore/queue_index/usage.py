@@ -7,7 +7,7 @@ from typing import NamedTuple
 from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
 
 MIN_GARBAGE_BYTES = 4096
-"""Minimum garbage in an index for a checkpoint to be worthwhile: one disk block."""
+"""Minimum bytes of obsolete records in a queue index for a checkpoint to be worthwhile: one disk block."""
 IDLE_GARBAGE_BYTES = 256 << 10
 """Bytes of obsolete records at which an idle queue index is checkpointed to free that disk space."""
 GARBAGE_BUDGET_BYTES = 64 << 20
@@ -16,7 +16,7 @@ GARBAGE_BUDGET_BYTES = 64 << 20
 If the indexes hold more live data than this, the size of the live data is the threshold instead.
 """
 IDLE_ROUNDS = 3
-"""A queue index counts as idle after this many periodic calls of `IndexUsage.due` without a write."""
+"""A queue index counts as idle after more than this many periodic calls of `IndexUsage.due` without a write."""
 MEMORY_BUDGET_BYTES = 32 << 20
 
 Reclaim = Callable[[CheckpointGroup | None], None]
@@ -90,9 +90,10 @@ class IndexUsage:
         self.update(directory, Usage(), None)
 
     def exceeds_share(self, memory: int) -> bool:
-        """Return whether an index that uses `memory` bytes takes too much of the shared memory budget.
+        """Return whether a queue index that uses `memory` bytes takes too much of the shared memory budget.
 
-        That is so if the total exceeds the budget, and `memory` is at least half of an equal share.
+        That is so if all indexes together exceed the budget, and this one uses at least half of what it would get if
+        the budget were divided equally.
         """
         return self.total.memory > self.memory_budget and 2 * memory * len(self._with_memory) >= self.memory_budget
 

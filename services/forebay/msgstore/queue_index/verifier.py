@@ -39,7 +39,7 @@ class SegmentVerifier:
         self._damage = damage
 
     def verify_next(self) -> int:
-        """Verify one of the waiting segments, and return the bytes read."""
+        """Scan the file of the next unverified segment for damage, and return the number of bytes read."""
         size = self.verify(self.waiting[-1])
         self.waiting.pop()
         return size

@@ -111,7 +111,7 @@ class LogDirectory:
         """Numbers of the log files that exist."""
         listed = self._listed()
         self.missing = [log_name(number) for number in listed if not self._has_header(number)]
-        """Names of the write-ahead log's files that were found to be missing at startup."""
+        """Names of the write-ahead log's files that were missing at startup, or were too short to hold a header."""
         if disk.exists(GUARD) and not (disk.exists(MANIFEST) or self.numbers):
             self.missing.append(MANIFEST)
         self._highest = max([0, *self.numbers, *listed])

@@ -27,7 +27,10 @@ from forebay.msgstore.wal.records import ERASURE, Change, Commit, Section, encod
 from forebay.msgstore.wal.synced_size import SyncedSizeWriter
 
 ITEM_WEIGHT = 100
-"""Bytes added to a log record's accounted size for each item in it, to cover the memory and time of a replay."""
+"""Estimated cost of replaying one item of a write-ahead log record, in addition to the item's size.
+
+An item is, for example, a message body or an index change. The cost is in bytes, and covers both memory and time.
+"""
 REMOVALS = frozenset({DELIVER, ACKNOWLEDGE})
 """The kinds of index change that consuming messages causes: deliveries and acknowledgements.
 
@@ -42,7 +45,7 @@ class LogWriter(Protocol):
 
     directory: str
     section: int
-    """Serial number of the index's last section in the log. A section is the index's part of one commit."""
+    """Serial number of the last set of changes (section) that this index wrote to the write-ahead log."""
     unlogged: list[Change]
     """The changes that the index will contribute to its next log record. Other threads may only append to the list."""
 
@@ -86,7 +89,7 @@ class WriteAheadLog:
         self.files: list[LogFile] = []
         """The log files, oldest first. The list is replaced, never changed in place."""
         self.current = LogFile(0)
-        """The file that records are appended to; number 0 while there is none."""
+        """The log file to which records are being appended, or a placeholder with the number 0 if there is none."""
         self.unsynced = False
         self.records = 0
         """The serial number of the last record in the write-ahead log. Each record holds one commit."""
@@ -97,9 +100,9 @@ class WriteAheadLog:
         them.
         """
         self._first_unsynced = 0
-        """The serial number of the oldest record that is not durable, while there is one."""
+        """The serial number of the oldest log record that is not synced yet. Valid only while `unsynced` is true."""
         self.has_gap = False
-        """Whether some log records were missing or damaged, so that recovery had to skip them."""
+        """Whether recovery skipped missing or damaged log records and continued with a later part of the log."""
         self._disk = disk
         self._bodies = bodies
         self._reserve = reserve
@@ -111,7 +114,7 @@ class WriteAheadLog:
         self._changed: dict[str, None] = {}
         self._closed = False
         self._append_lock = Lock()
-        """Guards the current file."""
+        """Lock that is held while the current log file is appended to, synced, or replaced by a new one."""
         self._directory_lock = Lock()
         """Lock that is held while log files are created or deleted.
 
@@ -121,7 +124,10 @@ class WriteAheadLog:
 
     # Reading
     def recover(self) -> Iterator[Commit]:
-        """Yield the stored commits. Also report damage, truncate a torn tail and sync the files."""
+        """Read the write-ahead log at startup, and yield its commits in order.
+
+        This also reports damage, cuts off an incomplete write at the end, and syncs the files.
+        """
         self.report.add([Damage(name, 0, 0, "", torn=False) for name in self._directory.missing])
         for number in self._directory.numbers:
             self.has_gap |= any(name < log_name(number) for name in self._directory.missing)
@@ -157,7 +163,11 @@ class WriteAheadLog:
         return any(file.number == number and file.size < size for file in self.files if file is not self.current)
 
     def sections_of(self, directory: str, after: int) -> Iterator[Section]:
-        """Yield the logged sets of changes (sections) of a closed index whose serial numbers are above `after`."""
+        """Read from the log the changes of the closed queue index in `directory`, one commit's share at a time.
+
+        Each share is a numbered `Section`. All sections with a number above `after` are yielded. Earlier ones are
+        yielded too if they are in the same log file as one of those.
+        """
         for log_file in self.files:
             if log_file.sections.get(directory, 0) > after:
                 with closing(self._disk.open(log_name(log_file.number))) as file:
@@ -281,7 +291,10 @@ class WriteAheadLog:
                 self._synced_size.record(self.current.size)
 
     def save_synced_size(self) -> None:
-        """Sync the file that records how much of the log is synced. Commits do not wait for this."""
+        """Sync the companion file in which the log stores how many bytes of its current file are durable.
+
+        Commits do not wait for this sync.
+        """
         with self._directory_lock:
             if self._synced_size:
                 self._synced_size.sync()

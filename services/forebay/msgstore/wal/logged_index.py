@@ -42,9 +42,10 @@ if TYPE_CHECKING:
     from array import array
 
 MAX_APPENDED_BYTES = 4000
-"""Journal size in bytes up to which a checkpoint with nothing else to save just appends to the journal.
+"""Maximum journal size in bytes at which a checkpoint may append to the journal instead of replacing it.
 
-A larger journal is replaced with a new one. A journal of this size fits in one disk block.
+This applies only to a checkpoint that has no messages or counters to save. A journal of this size fits in one disk
+block.
 """
 MIN_OWN_CHECKPOINT_BYTES = 256 << 10
 """Minimum bytes of unsaved entries for a queue index to run a checkpoint of its own to free memory.
@@ -124,10 +125,10 @@ class LoggedIndex(QueueIndex):
         """
         self._follower: IndexFollower | None = None
         self.in_use = True
-        """True until `close` is called on the index.
+        """True until `close` or `abandon` is called on the index.
 
-        The index's files can stay open after that, if the disk had no room for the final checkpoint. `save_logged` can
-        then run that checkpoint later.
+        The index's files can stay open after `close`, for example if the disk had no room for the final checkpoint.
+        `save_logged` can then run that checkpoint later.
         """
         self._may_checkpoint_on_close = may_checkpoint_on_close
         self._may_summarize = may_summarize
@@ -144,9 +145,10 @@ class LoggedIndex(QueueIndex):
         All messages in that table are older.
         """
         self._young_from = 0
-        """Lowest sequence number that may have been in the buffer of newest messages (`_young`).
+        """Lowest sequence number that may have been in `_young`, the buffer of the queue's newest messages.
 
-        Only the time since the last full checkpoint counts.
+        Messages that were there only before the last full checkpoint do not count. `has_acknowledged` needs this bound,
+        because the buffer keeps no record of acknowledged messages.
         """
         self._segments_changed = False
         self._has_gap = False
@@ -223,7 +225,7 @@ class LoggedIndex(QueueIndex):
         return not (is_behind or self.incomplete)
 
     def has_written_entries(self, first: int = 0) -> bool:
-        """Return whether recovery would find a message with this sequence number or a higher one."""
+        """Return whether the queue has an unacknowledged persistent message on disk, numbered `first` or higher."""
         return bool(self.persistent_ranges(range(first, self._written_seq), 1))
 
     # Changes
@@ -371,9 +373,10 @@ class LoggedIndex(QueueIndex):
             return self._position if self.unlogged else None
 
     def tie(self) -> None:
-        """Prevent all priority levels of the queue from logging new entries on their own, until `untie` is called.
+        """Stop this queue from writing new entries to the write-ahead log by itself, until `untie` is called.
 
-        Those entries must be written in one log record with the entries of other queues.
+        Use this when the new entries must be written in the same log record as entries of other queues. It applies to
+        all priority levels of the queue.
         """
         self._first_level._ties += 1
 
@@ -414,9 +417,10 @@ class LoggedIndex(QueueIndex):
                     self._written_seq = number + length
 
     def write(self, taken: JournalPosition, *, sync: bool = True) -> None:
-        """Append the changes collected by `take` to the log, together with those of the other priority levels.
+        """Append the changes collected by `take` to the write-ahead log.
 
-        They go together because the queue's named counters (marks) describe all levels.
+        The index that stores the queue's named counters (marks) also writes the changes of the other priority levels,
+        because those counters describe all levels.
         """
         if not taken.upto:
             if sync:
@@ -454,9 +458,10 @@ class LoggedIndex(QueueIndex):
     # Checkpoints
     @property
     def checkpoint_due(self) -> bool:
-        """Whether the index should run a checkpoint, which writes its recent changes to the segment files.
+        """Whether the index should start a checkpoint, which writes its recent changes to the segment files.
 
-        That is so if the journal is too large, unsaved messages use too much memory, or enough disk space can be freed.
+        One is due if the journal is too large, unsaved messages use too much memory, or enough disk space can be freed.
+        None is due while the segments are unchanged, or while the index is in a joint checkpoint with other indexes.
         """
         if self._segments_changed:
             self.report_usage()
@@ -559,9 +564,12 @@ class LoggedIndex(QueueIndex):
             return run_steps(self._horizon_steps())
 
     def _horizon_steps(self) -> Generator[None, None, bool]:
-        """Try a minimal checkpoint that only appends the next sequence number, and yield after each step.
+        """Try to checkpoint the index by appending its next sequence number to the journal, without saving entries.
 
-        Return False if that is not enough, for example because there are entries to save.
+        This generator yields between disk operations, so that the caller can pause it. It returns True on success.
+
+        It returns False, and writes nothing, if this shortcut cannot be used. That is the case if there are entries or
+        named counters to save, if the journal exceeds `MAX_APPENDED_BYTES`, or if the index is closed.
         """
         with self._buffer_lock:
             section = self.section
@@ -728,7 +736,7 @@ class LoggedIndex(QueueIndex):
 
     # Shutdown
     def close(self) -> None:
-        """Sync the index, run a checkpoint, and close the index.
+        """Sync the index, run a checkpoint if one is needed, and close the index.
 
         The checkpoint is skipped if disk space or time runs out. Recovery can then replay the changes from the
         write-ahead log.

@@ -180,7 +180,10 @@ class LoggedIndexes:
                     self._closed[index.directory] = index.saved_section
 
     def saved_section(self, directory: str) -> int:
-        """Return the serial number of the last logged changes that the files of an index are known to include."""
+        """Return how far the files of the index in `directory` are known to have caught up with the log.
+
+        The result is the serial number of the last logged set of changes (section) that those files include.
+        """
         with self._lock:
             index = self.find(directory)
             return self._closed.get(directory, 0) if index is None else index.saved_section

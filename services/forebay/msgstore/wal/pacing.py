@@ -8,7 +8,7 @@ It is the total pause, in seconds per log file written, when index memory or log
 amount. The pause grows as the cleanup falls further behind.
 """
 MAX_BUDGETS = 3
-"""Multiple of the queue indexes' memory budget at which commits wait for the cleanup of the log.
+"""Commits wait for log cleanup once the queue indexes' memory use reaches this multiple of their budget.
 
 Memory use gets that high only if pausing the publishers was not enough.
 """

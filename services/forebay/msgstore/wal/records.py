@@ -34,7 +34,10 @@ from forebay.msgstore.record import ID_SIZE
 BODY = 16
 SECTION = 17
 ERASED = 18
-"""Item kinds that only the write-ahead log has. The other kinds are those of a queue index."""
+"""`BODY`, `SECTION` and `ERASED` are the codes of the item kinds that occur only in the write-ahead log.
+
+All other item kinds use the codes of a queue index's records. `ERASED` records that a queue index was deleted.
+"""
 
 _ITEM = Struct(">BQII")
 _LONE_ENTRY = Struct(f"{_ITEM.format}Ii{ID_SIZE}s")

@@ -34,7 +34,7 @@ VOLUME_DIVISOR = 32
 The emergency reserve of disk space is then large enough to copy the data out of the log on a full volume.
 """
 OVERDUE_FACTOR = 2
-"""Multiple of its size limit at which the current log file shows that log cleanup has fallen behind.
+"""Log cleanup counts as overdue once the current log file reaches this multiple of its size limit.
 
 Beyond that size, publishers are paused, and message bodies are no longer written to the log.
 """
@@ -50,9 +50,9 @@ Above it, the bodies go directly to the message store. That takes a second sync,
 log now and to the message store later.
 """
 MEASUREMENTS_PER_FILE = 8
-"""How often the queue indexes' memory use is measured while old log files are being cleaned up.
+"""Number of times that the queue indexes' memory use is measured while one log file's worth is written.
 
-The unit is measurements per full log file of new writes.
+These measurements are made while old log files are being cleaned up.
 """
 MIN_PAUSE_SECONDS = 0.001
 MEMORY_POLL_SECONDS = 0.025
@@ -179,7 +179,8 @@ class LogTrimmer:
     def run_round(self, low_space: bool) -> None:
         """Start a cleanup of the write-ahead log if it is full or idle, or if disk space is low.
 
-        This also retries a cleanup that has failed. Call it at regular intervals.
+        A log that is too small to be worth the work is left alone. This also retries a cleanup that has failed. Call it
+        at regular intervals.
         """
         self.update_limit()
         self.report_usage()

@@ -11,9 +11,10 @@ from forebay.msgstore.queue_index.entry_batch import EntryBatch
 from forebay.msgstore.queue_index.segment import MAX_DELIVERIES
 
 MAX_SPAN = 8192
-"""Maximum number of consecutive sequence numbers in the buffer of a queue index's newest entries.
+"""Limit on the span of sequence numbers in the buffer of a queue index's newest entries.
 
-The buffer's entries are moved to the index's segments all at once, so a larger buffer would stall the queue.
+Only a single larger batch can exceed it. The buffer's entries are moved to the index's segments all at once, so a
+larger buffer would stall the queue.
 """
 MAX_BATCH = 512
 """Maximum number of entries in each batch that `YoungEntries.batches` yields.
