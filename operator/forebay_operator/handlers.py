@@ -1,4 +1,7 @@
-"""Watches resources and their owned objects through kopf, and forwards each event. kopf writes nothing."""
+"""Watches Forebay's resources and the objects that they own, and passes each event to a callback.
+
+The kopf framework is used only for watching. It writes nothing to the cluster.
+"""
 
 import asyncio
 import threading
@@ -24,9 +27,9 @@ from forebay_operator.login import login
 from forebay_operator.resources.labels import MANAGED_BY, MANAGER
 
 OWNED = (STATEFUL_SET, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, POD, JOB)
-"""The kinds of operator-created objects that are watched for changes.
+"""The kinds of operator-created objects that are always watched for changes.
 
-Objects of unwatched kinds, such as ServiceAccounts, are checked only by a periodic full reconcile.
+A change to an object of an unwatched kind, such as a ServiceAccount, is noticed only by a full reconcile.
 """
 OPTIONAL = (SPARK_APPLICATION,)
 """Kinds that are watched only if their CRD is installed."""
@@ -69,7 +72,10 @@ def handler(kind: Kind, on_event: EventCallback) -> Callable[..., Any]:
 
 
 def watch_settings() -> kopf.OperatorSettings:
-    """Return kopf settings with timeouts that restart a silent watch, and Forebay's own annotation prefix."""
+    """Return the kopf settings for the operator's watches.
+
+    Their timeouts restart a watch that has gone silent. They also give kopf Forebay's own annotation prefix.
+    """
     settings = kopf.OperatorSettings()
     settings.posting.enabled = False
     settings.scanning.disabled = True
@@ -151,9 +157,10 @@ async def run_kopf(
 
 
 async def enforce_stop(stop: threading.Event, spared: "set[asyncio.Task[Any]]") -> None:
-    """Cancel kopf's tasks repeatedly if it does not end after `stop`.
+    """Force the kopf framework to exit if it is still running `STOP_SECONDS` after `stop` is set.
 
-    A watcher that is opening its request swallows kopf's only cancellation, and kopf would wait for it forever.
+    All other tasks on the event loop, except those in `spared`, are then cancelled repeatedly. kopf cancels its tasks
+    only once. A watcher that is just opening its request ignores that cancellation, and kopf would wait for it forever.
     """
     while not stop.is_set():  # noqa: ASYNC110 - another thread sets it
         await asyncio.sleep(CANCEL_SECONDS)

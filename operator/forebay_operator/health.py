@@ -17,9 +17,12 @@ from forebay_operator.kube import KubeClient
 MAX_SILENCE_SECONDS = 180.0
 """Seconds without a heartbeat after which /healthz fails, so that the operator is restarted."""
 API_SERVER = "API server"
-"""The name of the heartbeat that records responses from the API server. /readyz fails until the first response."""
+"""The name of the heartbeat that records responses from the API server.
+
+The statuses 401, 429 and 5xx do not count. /readyz fails until the first response that does.
+"""
 WARNING_SECONDS = 10.0
-"""Seconds between warnings while the API server has never answered."""
+"""Seconds between warnings while the API server has not accepted any request yet."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -44,7 +47,7 @@ class Heartbeat:
 
 
 async def warn_until_answered(heartbeat: Heartbeat, kube: KubeClient) -> None:
-    """Log why no request to the API server has succeeded, until the first one does."""
+    """Periodically log why the operator cannot use the API server, until `heartbeat` records a response."""
     await asyncio.sleep(WARNING_SECONDS)
     while not heartbeat.has_beaten:
         log.warning(
@@ -57,7 +60,10 @@ async def warn_until_answered(heartbeat: Heartbeat, kube: KubeClient) -> None:
 
 
 def _remedy(status: int) -> str:
-    """Return the remedy for an HTTP status, which is 0 without a response."""
+    """Return advice for the user on what to check if the API server accepts none of the operator's requests.
+
+    `status` is the HTTP status of the last failure, or 0 if there was no response.
+    """
     if status == HTTPStatus.UNAUTHORIZED:
         return (
             "It refuses the operator's token. Check that the operator's ServiceAccount exists, and delete the pod to "

@@ -5,9 +5,10 @@ import re
 
 ATTEMPT = re.compile(r"^Request attempt #(\d+) failed; will retry: ")
 FIRST_LOGGED_ATTEMPT, LOG_EVERY = 3, 12
-"""Limits on logging kopf's failed API requests.
+"""Limits on logging the attempts of a failing kopf request.
 
-The third attempt is logged, and then every twelfth, which is about one per minute.
+The third attempt is logged, unless access was denied. Every twelfth attempt is also logged, which is about one per
+minute.
 """
 
 

@@ -152,7 +152,10 @@ class ReadinessCollector(Collector):
             self._ready[key] = ready.get("status") == "True"
 
     def collect(self) -> Iterator[Metric]:
-        """Yield a gauge that is 1 for each service or Spill that is Ready, and 0 for each that is not."""
+        """Yield a gauge that is 1 for each service or Spill that is Ready, and 0 for each that is not.
+
+        Resources that are paused or being deleted, and unused external Spills, are left out.
+        """
         family = GaugeMetricFamily(
             "forebay_operator_resource_ready",
             "1 if a service or Spill is Ready. Paused resources and unused external Spills are left out.",
@@ -235,9 +238,9 @@ class BackupCollector(Collector):
         self._backups = backups
 
     def collect(self) -> Iterator[Metric]:
-        """Yield two gauges for each ScheduledBackup.
+        """Yield two gauges about ScheduledBackups.
 
-        They show whether it is overdue, and when its latest verified backup started.
+        They show whether each one is overdue, and when its latest verified backup started, if it has one.
         """
         overdue = GaugeMetricFamily(
             "forebay_operator_backup_overdue",

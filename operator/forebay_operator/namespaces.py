@@ -21,9 +21,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class NamespaceAccess:
-    """Detects the loss and the return of the operator's Role in each namespace.
+    """Tracks in which of the configured namespaces the operator currently has its RBAC permissions.
 
-    The operator may not read Namespace objects, but a deleted namespace takes the Role with it.
+    This also detects deleted namespaces. The operator may not read Namespace objects, but deleting a namespace deletes
+    the operator's Role in it.
     """
 
     def __init__(self, kube: KubeClient, namespaces: Sequence[str], changed: Callable[[str], None]) -> None:
@@ -41,7 +42,7 @@ class NamespaceAccess:
         return [namespace for namespace in self._namespaces if namespace not in self.denied]
 
     async def monitor(self) -> None:
-        """Probe the namespaces in turn, until cancelled."""
+        """Periodically test the operator's access to the configured namespaces, a few at a time, until cancelled."""
         while True:
             await asyncio.sleep(PROBE_SECONDS)
             await self.probe_next()
@@ -55,7 +56,10 @@ class NamespaceAccess:
             await self.probe(namespace)
 
     async def probe_all(self) -> None:
-        """Probe every namespace, one at a time so that reconciliation keeps its connections."""
+        """Test the operator's access to every configured namespace.
+
+        The namespaces are tested one at a time, to leave the API server connections free for reconciles.
+        """
         for namespace in self._namespaces:
             await self.probe(namespace)
 

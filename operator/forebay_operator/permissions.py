@@ -31,7 +31,8 @@ class Scope(StrEnum):
     """The namespaces in which a permission is needed."""
 
     WATCHED = "watched"
-    """The namespaces that the operator watches: all with `clusterWide`, otherwise the listed ones."""
+    """The namespaces that the operator watches: all with `clusterWide` or `allNamespaces`, otherwise the listed ones.
+    """
     LISTED = "listed"
     """The namespaces listed in the chart value `namespaces`, in which resources are reconciled."""
     OWN = "own"

@@ -7,7 +7,7 @@ from forebay.api.v1alpha1 import StoreUser
 from forebay.runtime.security.access import USER_DOMAIN
 
 OPERATOR = "operator.forebay"
-"""The operator's principal."""
+"""The DNS name in the operator's client certificate, by which services recognize the operator."""
 
 
 def server_name(workload: str, namespace: str) -> str:
@@ -37,7 +37,7 @@ def server_names(workload: str, namespace: str, external: Sequence[str] = ()) ->
 
 
 def client_names(client: str, namespace: str) -> tuple[str, ...]:
-    """Return the principal of a client listed in `spec.clients`."""
+    """Return the DNS name for the certificate of a client in a service's `spec.clients`, as a one-item tuple."""
     return (client_principal(client, namespace),)
 
 

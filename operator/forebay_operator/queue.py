@@ -27,7 +27,10 @@ class Depth(IntEnum):
     """How much work a reconcile does. The levels range from only updating the status to rereading every object."""
 
     OBSERVE = 0
-    """The lightest reconcile: it only polls the pods and updates the resource's status."""
+    """The lightest reconcile: it changes nothing in the cluster except statuses and Events.
+
+    For a service, it polls the pods. If more work is due, it queues a normal reconcile.
+    """
     RECONCILE = 1
     """The normal reconcile: it reads the resource and its dependencies, and applies the objects that have to change."""
     VERIFY = 2

@@ -41,7 +41,10 @@ class PodSettings(Placement):
     """Defaults for the pods of services or of managed Valkeys."""
 
     resources: dict[str, Any] = Field(default_factory=dict)
-    """The resource requests and limits of the pods."""
+    """The default resource requests and limits of the pods.
+
+    For most kinds, the operator derives the memory values from the resource's spec instead.
+    """
     topology_spread: Items[dict[str, Any]] = ()
     """Topology spread constraints. A missing `labelSelector` selects all Forebay pods of the same kind."""
     storage_class: str = ""
@@ -56,11 +59,15 @@ class SparkSettings(Placement):
     version: Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", 20)] = "4.3.0"
     """The version of Spark in the image that `image` names."""
     service_account: Name = "forebay-spark"
-    """The service account, in each of `namespaces`, with which drivers create executors."""
+    """The name of the service account with which Spark drivers create executors.
+
+    It applies in the namespaces that the operator's `namespaces` setting lists.
+    """
     cluster_role: str = "forebay-spark"
     """The ClusterRole that Spark drivers get in namespaces that the `namespaces` setting does not list.
 
-    In those namespaces, the operator creates a service account for each Compaction and binds it to this role.
+    In those namespaces, the operator creates a service account for each Compaction that runs as a SparkApplication, and
+    binds it to this role.
     """
 
 
@@ -76,18 +83,24 @@ class Monitoring(Model):
 class NetworkPolicySettings(Model):
     """Settings that restrict which sources may connect to the ports of services.
 
-    Each is a list of NetworkPolicy peers. The value None leaves the ports unrestricted.
+    Each is a list of NetworkPolicy peers. The value None keeps the default rules for those ports.
     """
 
     clients: Items[dict[str, Any]] | None = None
-    """The NetworkPolicy peers that may connect to the client ports of services, or None for no restriction.
+    """The NetworkPolicy peers that may connect to the client ports of services, besides Forebay's own pods.
 
-    It does not apply to ports that are exposed outside the cluster.
+    None keeps the default rules. The setting does not apply to ports that are exposed outside the cluster.
     """
     metrics: Items[dict[str, Any]] | None = None
-    """The NetworkPolicy peers that may reach the health and metrics ports, or None for no restriction."""
+    """The NetworkPolicy peers that may reach the health and metrics ports, besides Forebay's own pods.
+
+    None keeps the default rules.
+    """
     operator: Items[dict[str, Any]] = ()
-    """The NetworkPolicy peers that select the operator's own pods, which every restricted port admits."""
+    """The NetworkPolicy peers that select the operator's own pods.
+
+    Every port that `clients` or `metrics` restricts admits these peers too.
+    """
 
 
 class Settings(Model):
@@ -105,7 +118,10 @@ class Settings(Model):
     image: Image
     """The container image of the services."""
     pod_security_context: PodSecurityContext | None = None
-    """The user and groups of pods whose resource sets none. Default: user and group 10001."""
+    """The default user and groups for pods, used if their resource specifies none.
+
+    Without this setting, pods run as user and group 10001.
+    """
     service: PodSettings = PodSettings()
     valkey: PodSettings = PodSettings()
     spark: SparkSettings = SparkSettings()
@@ -116,7 +132,7 @@ class Settings(Model):
 
     @property
     def watches_cluster(self) -> bool:
-        """Whether the operator's role allows one watch per kind for all namespaces."""
+        """Whether the operator watches each kind across the whole cluster, instead of in each listed namespace."""
         return self.cluster_wide or self.all_namespaces
 
     def manages(self, namespace: str) -> bool:

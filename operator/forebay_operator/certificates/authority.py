@@ -34,7 +34,10 @@ class Authority:
     namespace: str
     signer: Signer
     upcoming: Signer | None = None
-    """The next signer during a rotation, which starts signing a day after it was created."""
+    """The next signer during a rotation.
+
+    It starts signing a day after it was created, or earlier if the current signer expires.
+    """
     former: tuple[x509.Certificate, ...] = ()
     """The CA certificates that were replaced by rotation.
 

@@ -12,9 +12,10 @@ from forebay_operator.certificates.authority import Authority
 
 
 def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
-    """Return why a Secret cannot serve as the certificate for DNS name `name`, or an empty string.
+    """Return why a user-provided TLS Secret is unusable for the DNS name `name`, or an empty string.
 
-    `name` is empty for an external certificate, which may have any DNS name, and whose CA need not be known.
+    Pass an empty `name` for a certificate that is served to clients outside the cluster. Such a certificate may have
+    any DNS name, and its CA need not be known.
     """
     if missing := [key for key in (CHAIN, KEY) if not data.get(key)]:
         return f"{missing[0]} is missing; provide {CHAIN} and {KEY}, as `kubectl create secret tls` does"
@@ -30,14 +31,17 @@ def secret_problem(data: Mapping[str, bytes], name: str, now: datetime) -> str:
 
 
 def with_operator_ca(data: Mapping[str, bytes], authority: Authority) -> Certificates:
-    """Return a valid Secret's certificate and key, trusting both its own CAs and the operator's."""
+    """Return the certificate, key and CA bundle of a user's TLS Secret, with the operator's CAs added.
+
+    The Secret must already have been validated.
+    """
     trusted = _authorities(data).rstrip() + b"\n" + authority.bundle
     end = x509.load_pem_x509_certificate(data[CHAIN]).not_valid_after_utc
     return Certificates(data[CHAIN], data[KEY], trusted, end)
 
 
 def external_pem(data: Mapping[str, bytes]) -> bytes:
-    """Return a valid Secret's chain and key as one file."""
+    """Return the certificate chain and private key of a validated TLS Secret, joined into one PEM file."""
     return (data[CHAIN].rstrip() + b"\n" + data[KEY]).replace(BOM_UTF8, b"")
 
 

@@ -42,7 +42,11 @@ def due_run(backup: Body, schedule: Schedule, runs: Sequence[Run], now: datetime
 
 
 def last_backup(backup: Body, runs: Sequence[Run]) -> LastBackup | None:
-    """Return the latest verified backup. The status remembers it through any number of failures."""
+    """Return the latest successful, verified backup of a ScheduledBackup, or None if there is none.
+
+    If none of `runs` succeeded, the backup recorded in `status.lastBackup` is returned. It is therefore remembered
+    however many later runs fail.
+    """
     for run in newest_first(runs):
         if run.state is State.SUCCEEDED:
             time, report = format_time(run.created), run.figures
@@ -56,7 +60,7 @@ def last_backup(backup: Body, runs: Sequence[Run]) -> LastBackup | None:
 
 
 def overdue_at(backup: Body, spec: ScheduledBackupSpec, schedule: Schedule, last: LastBackup | None) -> datetime:
-    """Return the time by which another backup must have succeeded."""
+    """Return the time at which a ScheduledBackup becomes overdue unless a new backup has succeeded."""
     due = schedule.next(parse_time(last.time)) if last else parse_time(backup["metadata"]["creationTimestamp"])
     return due + spec.deadline
 

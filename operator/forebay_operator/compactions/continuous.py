@@ -25,7 +25,7 @@ class DriverReport:
 
     run: str
     answered: datetime
-    """The time of the driver's last response, or of the first poll if it has never responded."""
+    """The time of the driver's last valid response, or of the first poll if there has been none."""
     progress: ArchiveProgress | None = None
     """The archive progress that the Spark driver reported, or None until the job has polled its queues once."""
     problem: str = ""

@@ -50,7 +50,7 @@ def mounts_outfeed(spec: CompactionSpec) -> bool:
 
 
 def called_methods(spec: CompactionSpec) -> list[str]:
-    """Return the full names of the target's methods that the job calls."""
+    """Return the full names of the gRPC methods that a Compaction's job calls on its target service."""
     if spec.job not in _METHODS or mounts_outfeed(spec):
         return []
     service, methods = _METHODS[spec.job]

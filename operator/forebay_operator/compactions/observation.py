@@ -38,7 +38,10 @@ _STATES = {
 }
 """Run states by the `applicationState` of a SparkApplication."""
 _OPERATOR_STATES = (State.OVERDUE, State.CANCELLED)
-"""The run states that the operator sets itself. They override whatever the Job or SparkApplication reports."""
+"""The final run states that the operator can set itself.
+
+Once recorded, they override whatever the Job or SparkApplication reports.
+"""
 _STOPPED = re.compile(r"driver pod not found|exit code 143\b|driver container failed with ExitCode: 143\b")
 """Matches the failure messages which mean that a Spark driver was stopped from outside.
 
@@ -87,7 +90,8 @@ def finalize_deleted(known: Run, now: datetime) -> Run:
 def _with_report(run: Run, report: Report | None, known: Run | None) -> Run:
     """Return `run` with the statistics and failures from its Spark driver's report.
 
-    If the driver pod is gone, take them from `known`, which is the run as recorded in the status.
+    If there is no report, for example because the driver pod is gone, a finished run takes them from `known`, which is
+    the run as recorded in the status.
     """
     if report:
         message = report.cause or run.message

@@ -63,17 +63,18 @@ class PlanInput:
     size: int
     """The current size in bytes, which is compared with the Compaction's `threshold.size`.
 
-    For a Spill, it is the size of the largest backlog that a run could shrink. For an archive job, it is the size of
-    the largest queue to archive.
+    For a Spill, it is the size of the largest backlog that a run could shrink, not counting durable subscriptions. For
+    an archive job, it is the size of the largest queue to archive.
     """
     messages: int = 0
     """The largest number of messages that wait for delivery in any one of the queues to archive."""
     waiting: Container[str] = ()
-    """The names of the unfinished runs that are still waiting for their Spark driver or their first executor."""
+    """The names of the runs in their first attempt that still wait for their Spark driver or first executor."""
     needs_packing: bool = False
     """Whether a run should start just to compress backlog entries in the Spill (the Redis overflow store).
 
-    That is the case if the Spill is nearly full, or if the backlog of a durable subscription has reached the threshold.
+    That is the case if memory is filling up and compression would probably free a worthwhile part of it. It is also the
+    case if new entries have brought the backlog of a durable subscription to the threshold.
     """
 
     @property
@@ -102,7 +103,7 @@ class Decision:
     """
 
     def acts(self, inputs: PlanInput) -> bool:
-        """Return whether the decision changes anything."""
+        """Return whether this decision starts or stops a run, or marks more of the schedule as processed."""
         return bool(self.start or self.ends or self.until != inputs.until)
 
 
@@ -184,7 +185,7 @@ def _due_run(inputs: PlanInput, now: datetime) -> tuple[Trigger, datetime] | Non
 
 
 def _owed_run(runs: Sequence[Run]) -> Run | None:
-    """Return the latest run if a spec change cancelled it, so that it can be repeated with the new spec.
+    """Return the latest run if a spec change cancelled it before it started, so that it can be repeated.
 
     Return None otherwise. A run started by `spec.threshold` is never returned, because the threshold may have changed
     and is checked again.

@@ -8,7 +8,7 @@ from typing import Any
 
 MAX_CAUSE_LENGTH = 600
 CAUSE_LINES = 3
-"""Number of entries quoted in the error message of a failed Spark job.
+"""Maximum number of entries quoted in the error message of a failed Spark job.
 
 They are the first failures that the job reported, or else the last lines of its log.
 """
@@ -58,7 +58,10 @@ def read_report(pod: Mapping[str, Any]) -> Report | None:
 
 
 def application_cause(message: str) -> str:
-    """Return the cause in a SparkApplication's `errorMessage`, which can hold all that spark-submit has logged."""
+    """Extract the cause of a failure from a SparkApplication's `errorMessage`.
+
+    That message can contain the whole log of spark-submit. The cause is its last exception, or else its last lines.
+    """
     exceptions = [text.strip() for text in _EXCEPTION.findall(message)]
     # A client's outer exception often says only that a request has failed.
     cause = exceptions[-1] if exceptions else "; ".join(_last_lines(message))

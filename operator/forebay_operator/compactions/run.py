@@ -24,9 +24,9 @@ class Trigger(StrEnum):
     SCHEDULE = "Schedule"
     THRESHOLD = "Threshold"
     CHANGE = "Change"
-    """The Compaction was created or its spec changed.
+    """The resource was created or its spec changed, or a user requested an immediate backup.
 
-    This starts a run if the spec has no schedule and no threshold.
+    For a Compaction, this starts a run only if the spec has no schedule and no threshold.
     """
     CONTINUOUS = "Continuous"
     """The start or restart of a continuous archive."""
@@ -52,7 +52,11 @@ class State(StrEnum):
     FAILED = "Failed"
     OVERDUE = "DeadlineExceeded"
     CANCELLED = "Cancelled"
-    """The run's Job or SparkApplication, or the driver of a continuous run, was deleted before it finished."""
+    """The run was stopped before it finished, for a reason other than a failure or its deadline.
+
+    For example, a newer run replaced it, its Job or SparkApplication was deleted, or the driver pod of a continuous run
+    was evicted.
+    """
 
     @classmethod
     def _missing_(cls, value: object) -> "State":
@@ -89,7 +93,7 @@ class Run:
     ended: datetime | None = None
     attempts: int = 0
     message: str = ""
-    """The reason why the run failed or is stuck."""
+    """The reason why the run failed, was cancelled or is stuck."""
     figures: Mapping[str, Any] = field(default_factory=dict)
     """The statistics that the job reported."""
     failures: tuple[str, ...] = ()
@@ -102,7 +106,8 @@ class Run:
     pack_only: bool = False
     """Whether the run only compresses backlog entries, and does not enforce the age and size limits.
 
-    The operator starts such a run when the Spill (the Redis overflow store) is filling up.
+    The operator starts such a run when the Spill (the Redis overflow store) is filling up, when a backlog nears its own
+    memory limit, or when the backlog of a durable subscription reaches the threshold.
     """
 
     @classmethod

@@ -18,9 +18,12 @@ from zoneinfo import ZoneInfo
 from croniter import croniter
 
 EVERY_HOUR = ("@hourly", "*")
-"""Prefixes of the hour field of a schedule that fires every hour."""
+"""The prefixes by which a cron schedule is recognized as hourly.
+
+They are matched against the hour field, or against the whole expression if it is a macro such as `@hourly`.
+"""
 MAX_CLOCK_SHIFT = timedelta(hours=3)
-"""The largest amount by which a time zone transition can move the clock."""
+"""The largest clock change at a time zone transition that schedules allow for."""
 SECOND = timedelta(seconds=1)
 
 
@@ -47,7 +50,7 @@ class Schedule:
 
     @property
     def text(self) -> str:
-        """The expression and zone, as recorded in the status to detect a change."""
+        """The cron expression and time zone as one string, which the status stores to detect schedule changes."""
         return f"{self.cron} {self.zone.key}"
 
     def next(self, after: datetime) -> datetime:

@@ -35,7 +35,7 @@ def announcer_summary(announcer: Body, views: Sequence["PodView"]) -> Body:
 
 
 def forwarders_text(forwarders: Sequence[announcer_pb2.Forwarder]) -> str:
-    """Return enabled and total forwarders, e.g. `2/3`."""
+    """Return the numbers of enabled and of all forwarders (upstream trackers) as text, such as `2/3`."""
     enabled = sum(forwarder.condition == announcer_pb2.FORWARDER_CONDITION_ENABLED for forwarder in forwarders)
     return f"{enabled}/{len(forwarders)}"
 

@@ -28,7 +28,7 @@ class BacklogKind:
     reader: str
     """The kind of resource that reads these backlogs, such as Compaction or Shovel."""
     held: Callable[["PodView"], Mapping[str, bool]]
-    """A function that lists the queues or subscriptions in a pod's status.
+    """A function that lists the running queues, or the subscriptions, in a pod's status.
 
     It maps each name to whether the pod is keeping the messages for a reader, such as an archive job.
     """
@@ -41,6 +41,7 @@ class BacklogKind:
     """A function that builds the warning about a queue or subscription whose reader is gone.
 
     Its arguments are the service, the pod's status, the name of the queue or subscription, and the name of the reader.
+    It returns None for a subscription that still has a consumer.
     """
 
 

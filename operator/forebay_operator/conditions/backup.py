@@ -67,9 +67,10 @@ def backup_status(observed: ObservedBackup, now: datetime) -> Body:
 
 
 def _ready(observed: ObservedBackup, runs: list[Run], health: BackupHealth) -> ConditionState:
-    """Compute the Ready condition of a ScheduledBackup.
+    """Compute the Ready condition of a ScheduledBackup. `runs` must be sorted with the newest first.
 
-    It becomes True once a backup with the current spec has succeeded. `runs` must be sorted with the newest first.
+    Unless there is a problem to report, it is True if backups are suspended, or if the last finished run with the
+    current spec succeeded and the next backup is not overdue.
     """
     if observed.issue:
         return ConditionState(FALSE, *observed.issue)

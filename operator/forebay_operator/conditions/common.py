@@ -31,9 +31,10 @@ NOT_CONFIGURED = "NotConfigured"
 """The degradation reason of a service that has not applied any configuration yet."""
 
 SERVICE_REASONS = frozenset({"Applied", "Connected", "Refused"})
-"""The reasons of the Ready condition that reflect a service's own verdict on a resource.
+"""The reasons of a Ready condition which mean that the service itself has accepted or rejected a resource.
 
-Such a condition is kept while the service is down, because the service will restart with the same configuration.
+A Spill or a child resource, such as a StoreQueue, keeps such a condition while the service is down, because the service
+will restart with the same configuration.
 """
 
 

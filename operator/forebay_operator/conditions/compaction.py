@@ -118,7 +118,7 @@ def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -
 
 
 def compaction_progressing(run: Run | None) -> ConditionState:
-    """Return Progressing for the newest run, or for None if there has been none."""
+    """Return a Compaction's Progressing condition. `run` is its newest run, or None if it has never run."""
     if run is None or run.state.is_final:
         return ConditionState(FALSE, "Idle", "no run is active")
     if run.state is State.RUNNING:
@@ -137,8 +137,8 @@ def compaction_degraded(
 ) -> ConditionState:
     """Return the Degraded condition of a Compaction. `runs` is newest first.
 
-    It is True if the active run is stuck or the last one failed. It is also True if the last run of an archive job
-    reported gaps, rejected rows, or many rows that do not fit the schema.
+    It is True if the active run is stuck or the last one failed. Unless the archive is continuous, it is also True if
+    the last run of an archive job reported gaps, rejected rows, or many rows that do not fit the schema.
     """
     active = next((run for run in runs if not run.state.is_final), None)
     if active and (problem := _stuck(active, namespace, pod_issue, now)):
@@ -197,7 +197,10 @@ def _ready_if_archiving(ready: ConditionState, progressing: ConditionState, degr
 
 
 def _gaps(figures: Mapping[str, int], queues: Sequence[ArchiveQueueProgress] = ()) -> ConditionState | None:
-    """Return a Degraded condition if messages are missing from the archive and the user has not cleared those gaps."""
+    """Return a Degraded condition if an archive has gaps (missing messages), or else None.
+
+    Gaps that the user has cleared with `spec.archive.clearGapsUntil` do not count.
+    """
     if not (count := figures.get("gaps") or sum(queue.gaps or 0 for queue in queues)):
         return None
     problem = f"messages or changes are missing from the archive (gaps: {count})"
@@ -223,9 +226,10 @@ def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> 
 
 
 def _without_executors(run: Run, wait: ExecutorWait, namespace: str, now: datetime) -> ResourceIssue | None:
-    """Return an issue if a run has lacked executors for too long.
+    """Return a problem to report if a run's Spark driver has had no registered executor for too long.
 
-    It points to the logs, since the driver creates its executors itself, and records no Event for a failure.
+    The message refers the user to the logs. The driver creates its executors itself, and records no Kubernetes Event if
+    that fails.
     """
     logs = f"for the reason, see `kubectl -n {namespace} logs -l forebay.dev/run={run.name} --tail=200`"
     if wait.missing_since and now >= wait.missing_since + EXECUTOR_TIMEOUT:

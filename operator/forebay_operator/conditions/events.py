@@ -36,9 +36,10 @@ _IN_PROGRESS = frozenset(
 )
 """The reasons of the Ready condition that describe work in progress. They need no action from a user."""
 _STARTUP_REASONS = _IN_PROGRESS | {"ParentMissing", "ServiceUnreachable", "SpillMissing"}
-"""Reasons that appear briefly in a normal start, as resources are applied one by one and ports open late.
+"""The reasons of the Ready condition that appear briefly during a normal startup.
 
-They cause an Event only for a resource that was ready before.
+They appear because resources are applied one by one, and because pods take time to open their ports. They cause an
+Event only for a resource that was ready before.
 """
 
 
@@ -93,7 +94,8 @@ def _needs_event(kind: str, before: Mapping[str, Body], after: Mapping[str, Body
 def _is_starting(conditions: Mapping[str, Body]) -> bool:
     """Return whether a resource's Ready condition shows that it is still starting.
 
-    During that time, its other conditions cause no Events. Problems that remain afterwards are reported then.
+    During that time, its other health conditions, such as Degraded, cause no Events. Problems that remain afterwards
+    are reported then.
     """
     ready = conditions.get("Ready", {})
     return ready.get("status") == FALSE and ready["reason"] in _STARTUP_REASONS

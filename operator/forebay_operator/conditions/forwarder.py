@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 SUMMARY_FIELDS = ("state", "answers", "meanMilliseconds")
-"""Fields that keep their last value while the Announcer is down."""
+"""The fields of a Forwarder's status that keep their last value while its Announcer is down."""
 STATES = {
     pb.FORWARDER_CONDITION_ENABLED: "Enabled",
     pb.FORWARDER_CONDITION_SUSPENDED: "Suspended",
@@ -105,8 +105,8 @@ def forwarder_suspended(found: Sequence[pb.Forwarder], is_answered: bool) -> Con
 def last_success(forwarder: pb.Forwarder) -> str:
     """Return a phrase that says when a forwarder last got a successful response from its tracker.
 
-    For a recent success of an enabled forwarder, the phrase is just "within the past hour". An exact time would change
-    constantly, and each change would cause a status write.
+    For a recent success of an enabled forwarder, the time is given only as "within the past hour". An exact time would
+    change constantly, and each change would cause a status write.
     """
     if not forwarder.HasField("last_answer_time"):
         return "no success since the Announcer started"

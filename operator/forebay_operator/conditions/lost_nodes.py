@@ -1,4 +1,4 @@
-"""Names the lost nodes of a resource's pods, with the remedy."""
+"""Reports the pods that are on unresponsive nodes, and tells the user how to recover."""
 
 from collections.abc import Collection
 from datetime import datetime

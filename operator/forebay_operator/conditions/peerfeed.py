@@ -40,7 +40,7 @@ _WORST_FIRST = (
 BACKLOGGED_AFTER = timedelta(minutes=1)
 """How long the oldest queued article must have waited before a Peerfeed counts as Backlogged.
 
-This is twice the delay of an article that the peer has asked once to be sent later.
+This is twice the default delay before an article that the peer has deferred is offered again.
 """
 
 KEEPS_UP = ConditionState(FALSE, "KeepsUp", "the peer is keeping up; no lasting backlog in Redis")
@@ -90,7 +90,8 @@ def not_started(views: Sequence["PodView"]) -> ConditionState | None:
 def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_answered: bool) -> ConditionState:
     """Return a Peerfeed's Connected condition, based on the worst connection state that any Outfeed pod reports.
 
-    Connections open on demand and close when idle. An idle peer therefore keeps its previous condition, `before`.
+    Connections open on demand and close when idle. An idle peer therefore normally keeps the result of its last
+    connection attempt, which is taken from the previous condition, `before`.
     """
     if not is_answered:
         return ConditionState(UNKNOWN, "ServiceUnreachable", "the Outfeed is not responding")

@@ -34,7 +34,10 @@ def router_summary(router: Body, views: Sequence["PodView"]) -> Body:
 
 
 def links_text(views: Sequence["PodView"]) -> str:
-    """Return the RouterLinks that are up in at least one pod and their total, e.g. `2/3`."""
+    """Return the numbers of connected and of all RouterLinks of a Router as text, such as `2/3`.
+
+    A link counts as connected if it is up in at least one pod.
+    """
     reported = reachable_pods(views)
     configured = {result.name for view in reported for result in view.results if result.kind == "RouterLink"}
     up = {link.name for view in reported if view.router for link in view.router.links if link.up}

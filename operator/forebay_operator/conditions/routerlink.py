@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 SUMMARY_FIELDS = ("state", "router", "waiting")
-"""Fields that keep their last value while the Router is down."""
+"""The fields of a RouterLink's status that keep their last value while its Router is down."""
 
 UNREACHABLE = ConditionState(UNKNOWN, "ServiceUnreachable", "the Router's pods are not responding")
 NOT_TRIED = ConditionState(UNKNOWN, "NotTried", "no router has attempted the link yet")
@@ -58,7 +58,10 @@ def routerlink_summary(link: Body, found: Sequence[pb.LinkStatus]) -> Body:
 
 
 def link_state(found: Sequence[pb.LinkStatus]) -> str:
-    """Return Up, Suspended or Down. One linked pod is enough for Up, since the others route through it."""
+    """Return a RouterLink's state, `Up`, `Suspended` or `Down`, from the reports of the Router's pods.
+
+    The link is up if any pod has connected it, because the other pods route through that pod.
+    """
     if any(link.up for link in found):
         return "Up"
     return "Suspended" if any(link.suspended for link in found) else "Down"

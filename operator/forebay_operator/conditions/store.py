@@ -32,7 +32,10 @@ if TYPE_CHECKING:
 
 
 SUMMARY_FIELDS = ("queues", "messages")
-"""Fields that keep their last value while there is no primary, since the messages still exist."""
+"""The fields of a Store's status that keep their last value while the Store has no primary pod.
+
+They are not reset, because the messages that they count still exist.
+"""
 
 NOT_SERVING = ("ReplicaOutdated", "DiskStalled")
 """The problem reasons with which a Store pod reports that it is running but cannot serve clients."""
@@ -172,10 +175,10 @@ def find_primary(views: Sequence["PodView"]) -> "PodView | None":
 
 
 def out_of_sync(workload: Workload, views: Sequence["PodView"], replicas: int) -> list[str]:
-    """Return those of the first `replicas` pods that are not known to hold every confirmed message.
+    """Return the names of the Store pods that are not known to have every confirmed message.
 
-    The primary's list of in-sync replicas can still name a pod that was just replaced. So the kubelet and the pod
-    itself must also report the pod as ready.
+    Only the first `replicas` pods are considered. The primary's list of in-sync replicas can still name a pod that was
+    just replaced. So the kubelet and the pod itself must also report the pod as ready.
     """
     primary = find_primary(views)
     members = set(primary.members if primary else ())
@@ -299,7 +302,10 @@ def _names(pods: Sequence[Body]) -> str:
 
 
 def _totals(views: Sequence["PodView"]) -> Body:
-    """Return running and total queues, e.g. `2/3`, and the rounded number of their messages."""
+    """Return the `queues` and `messages` fields of a Store's status.
+
+    `queues` has the numbers of running and of all queues, such as `2/3`. `messages` is the rounded message count.
+    """
     summaries = [view.queue_summary for view in views]
     running = sum(summary.running for summary in summaries)
     total = sum(summary.total for summary in summaries)

@@ -25,7 +25,10 @@ if TYPE_CHECKING:
 
 
 SUMMARY_FIELDS = ("messages", "ready", "unacknowledged")
-"""Fields that keep their last value while the Store or the queue is down, since the messages still exist."""
+"""The fields of a StoreQueue's status that keep their last value while the Store or the queue is down.
+
+They are not reset, because the messages that they count still exist.
+"""
 
 
 def storequeue_status(

@@ -33,7 +33,11 @@ def is_ready_since(pod: Body, time: datetime) -> bool:
 
 
 def is_being_created(pod: Body) -> bool:
-    """Return whether a Pod has a node, but no container yet. Only its Events say what it waits for."""
+    """Return whether a Pod has been scheduled to a node, but none of its containers has started yet.
+
+    The result is False if the Pod's status already shows a problem. Otherwise, only the Pod's Events say what it is
+    waiting for.
+    """
     status = pod.get("status", {})
     containers = *status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())
     is_waiting = bool(containers) and all("waiting" in container.get("state", {}) for container in containers)
@@ -190,7 +194,10 @@ class Workload:
 
     @property
     def is_rolling(self) -> bool:
-        """Whether Pods of an older template are being replaced, or the controller has yet to find that out."""
+        """Whether a rollout is replacing the StatefulSet's outdated Pods.
+
+        It is also True after a spec change that the StatefulSet controller has not observed yet.
+        """
         status = self.statefulset.get("status", {}) if self.statefulset else {}
         if self.statefulset and 0 < status.get("observedGeneration", 0) < generation_of(self.statefulset):
             return True

@@ -25,7 +25,11 @@ class Composition:
     """A service's desired configuration (its resources and their Secret values), before it gets a revision number."""
 
     entries: Mapping[Identity, Entry] = field(default_factory=dict)
-    """The configuration's resources, in order: the Spill, the service, the Outfeeds that peers target, the children."""
+    """The resources in the configuration, by kind, namespace and name.
+
+    `compose` adds them in this order: the Spill, the service itself, the services that it connects to, and its child
+    resources.
+    """
     secrets: Mapping[str, Mapping[str, Secret]] = field(default_factory=dict)
     """The referenced Secret values that exist, by `namespace/name` and key."""
     missing_secrets: Mapping[Identity, tuple[Violation, ...]] = field(default_factory=dict)
@@ -45,7 +49,7 @@ class Composition:
     def manifests(self) -> tuple[Body, ...]:
         """The manifests in the order in which they are sent to the pods.
 
-        Child resources, such as queues, come last and are sorted by name.
+        Child resources, such as queues, come last and are sorted by kind, namespace and name.
         """
         first = [key for key in self.entries if key[0] not in CHILD_KINDS]
         children = sorted(key for key in self.entries if key[0] in CHILD_KINDS)
@@ -64,7 +68,7 @@ class Composition:
         return self.entries == other.entries and self.secrets == other.secrets
 
     def has_same(self, identity: Identity, other: "Composition") -> bool:
-        """Return whether both configurations contain a resource, with the same spec and Secret values."""
+        """Return whether both configurations contain a resource, with the same manifest and Secret values."""
         if identity not in self.entries or self.entries[identity] != other.entries.get(identity):
             return False
         return self.values_of(identity) == other.values_of(identity)

@@ -19,7 +19,10 @@ from forebay_operator.configuration.composition import Composition
 from forebay_operator.configuration.entry import part_of
 
 MAX_DOCUMENT_BYTES = 1024 * 1024 - 1024
-"""Maximum bytes of configuration in one Secret. Kubernetes limits its values to 1 MiB, including the revision."""
+"""Maximum bytes of configuration in one Secret.
+
+Kubernetes limits the data of a Secret to 1 MiB, and some room is needed for the revision number.
+"""
 MAX_PARTS_BYTES = 13 * 1024 * 1024
 """Maximum compressed size in bytes of a configuration that is spread over several Secrets.
 
@@ -30,8 +33,8 @@ SMALL_RESOURCES = 200
 SMALL_SECRET_LENGTH = 64 * 1024
 """Maximum total length of the Secret values for a configuration to count as small.
 
-A small configuration also has at most `SMALL_RESOURCES` resources. It is stored as a single document, because every
-release can read that format.
+A small configuration also has at most `SMALL_RESOURCES` resources. It is stored as a single document if it fits,
+because every release can read that format.
 """
 LONG_VALUE = 16 * 1024
 """Length above which a Secret value is stored in a separate part of a split configuration."""
@@ -123,7 +126,10 @@ def _divided(composition: Composition, previous: Collection[Part]) -> list[Part]
 
 
 def _manifests_by_label(composition: Composition) -> dict[str, list[Body]]:
-    """Group the manifests by configuration part. They are sorted, so that an unchanged part compares equal."""
+    """Group a configuration's manifests by the number of the part (hash bucket) that stores them.
+
+    Each group is sorted, so that an unchanged part compares equal.
+    """
     manifests: dict[str, list[Body]] = {}
     for _, entry in sorted(composition.entries.items(), key=itemgetter(0)):
         manifests.setdefault(str(entry.part), []).append(entry.manifest)

@@ -16,7 +16,10 @@ PARTS = 64
 Each manifest and each short Secret value goes into one of them.
 """
 METADATA = ("name", "namespace", "uid", "generation")
-"""The metadata that services read. Labels and annotations would only cause needless revisions."""
+"""The metadata fields of a resource that are copied into a service's configuration.
+
+Labels and annotations are left out. Services do not read them, and editing one would cause a needless new revision.
+"""
 OPERATOR_FIELDS = ("clientNamespaces", "serverNames")
 """Spec fields that only the operator uses, and that are left out of the configuration for the pods.
 
@@ -25,7 +28,10 @@ Pods that run an earlier release would not recognize these fields.
 
 
 def part_of(name: str) -> int:
-    """Hash the name of a manifest or short Secret value to the number of the configuration part that stores it."""
+    """Hash the name of a resource or Secret to a part number.
+
+    In a split configuration, that part stores the resource's manifest or the Secret's short values.
+    """
     return zlib.crc32(name.encode()) % PARTS
 
 

@@ -28,7 +28,10 @@ APPLY_PATCH = "application/apply-patch+yaml"
 METADATA_ONLY = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 METADATA_LIST = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 WATCH_SECONDS = 40
-"""Seconds after which the API server is asked to end a watch. One that lasts much longer has lost its connection."""
+"""Seconds after which the API server is asked to end a watch.
+
+A watch that lasts much longer than this is assumed to have lost its connection.
+"""
 WATCH_TIMEOUT = aiohttp.ClientTimeout(total=WATCH_SECONDS + 20, sock_connect=10.0)
 ANY_VERSION = "0"
 EXPIRED = 410
@@ -80,9 +83,10 @@ class KubeClient:
             return None
 
     async def version_of(self, kind: Kind, namespace: str, name: str, *, cached: bool = False) -> str:
-        """Return an object's resourceVersion without its content; empty if it does not exist.
+        """Return an object's resourceVersion, or an empty string if the object does not exist.
 
-        A `cached` answer is as recent as a watch, and saves the API server from reading the whole object from etcd.
+        Only the object's metadata is fetched. With `cached`, the API server may answer from its watch cache. That
+        answer is as recent as a watch, and saves reading the whole object from etcd.
         """
         headers = {"Accept": METADATA_ONLY}
         version = ANY_VERSION if cached else None
@@ -146,9 +150,9 @@ class KubeClient:
                 return items, page["metadata"]["resourceVersion"]
 
     async def watch_metadata(self, kind: Kind, namespace: str, version: str) -> AsyncIterator[tuple[str, Body]]:
-        """Yield the type and the object, without its content, of each event after a resourceVersion.
+        """Watch the objects of one kind from the resourceVersion `version`, and yield (event type, object) pairs.
 
-        It ends after `WATCH_SECONDS`, and is not retried.
+        The objects contain only their metadata. The watch ends after `WATCH_SECONDS`, and is not retried.
         """
         self.requests["watch", kind.plural] += 1
         path = kind.path(namespace)
@@ -199,7 +203,10 @@ class KubeClient:
         return await self._merge(kind, namespace, name, subresource, body=body)
 
     async def patch_quietly(self, kind: Kind, namespace: str, name: str, body: Body, subresource: str = "") -> str:
-        """Apply a merge patch, and receive and return only the new resourceVersion."""
+        """Apply a merge patch to an object, and return its new resourceVersion.
+
+        Unlike `patch`, this asks the API server to respond with only the object's metadata.
+        """
         headers = {"Accept": METADATA_ONLY}
         patched = await self._merge(kind, namespace, name, subresource, body=body, header_params=headers)
         return str(patched["metadata"]["resourceVersion"])

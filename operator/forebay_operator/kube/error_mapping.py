@@ -54,7 +54,7 @@ def status_message(failure: ApiException) -> str:
 
 
 def status_causes(failure: ApiException) -> list[str]:
-    """Return the reasons of the causes in the Status response."""
+    """Return the `reason` of each entry in `details.causes` of the API server's error response."""
     causes = (parse_status(failure).get("details") or {}).get("causes") or []
     return [str(cause.get("reason", "")) for cause in causes]
 

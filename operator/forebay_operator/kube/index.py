@@ -6,9 +6,9 @@ Watch events keep it up to date. kopf's own indexes are not used, for two reason
 - They do not distinguish an empty namespace from one that has not been listed yet. Existing queues would be taken out
   of service as if they had been deleted.
 
-This index regularly compares its number of objects with the API server's count. It lists a kind again while the watch
-for that kind is down. It also does so before a resource is rejected for a missing permission, Secret or password, in
-case the watch is merely behind.
+This index regularly compares its number of objects with the API server's count. It lists a kind again if objects are
+missing there, or if the operator has restarted its watches. It also does so before a resource is rejected for a missing
+permission, Secret or password, in case the watch is merely behind.
 """
 
 import asyncio
@@ -52,8 +52,8 @@ class Collection:
     is_doubted: bool = False
     """Whether the cached resources may be out of date, and must be listed again.
 
-    It is set when the watch is interrupted. It is also set when an event contradicts a cached resource with a higher
-    resourceVersion, which happens after etcd is restored from a backup.
+    It is set when the operator restarts its watches or cannot start them. It is also set when an event has a lower
+    resourceVersion than expected, which can happen after etcd is restored from a backup.
     """
     bodies: dict[tuple[str, str], Body] = field(default_factory=dict)
     """The resources, by namespace and name."""
@@ -72,7 +72,11 @@ class Collection:
     listing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     def take(self, change: Change) -> None:
-        """Update the cached resources from a watch event. An event that is older than the cached copy is ignored."""
+        """Update the cached resources from a watch event.
+
+        An update that is older than the cached copy is not applied. Instead, the cache is marked as possibly out of
+        date.
+        """
         if self.arrived is not None:
             self.arrived.append(change)
         body = change.body
@@ -107,8 +111,8 @@ class Collection:
     def replace(self, bodies: list[Body], version: int) -> list[Change]:
         """Replace the cached resources with the result of a list request.
 
-        Return the differences, which are the changes that the watch has missed. Watch events that arrived during the
-        request are then applied on top of the result.
+        Return the changes that the watch has missed, other than changes to a status. Watch events that arrived during
+        the request are applied on top of the result.
         """
         listed = set(map(_key, bodies))
         changes = [Change(self.kind, body, deleted=True) for key, body in self.bodies.items() if key not in listed]
@@ -186,7 +190,10 @@ class ChildIndex:
             collection.take(Change(kind, trimmed(body), deleted))
 
     def forget(self, namespace: str) -> None:
-        """Discard the cached resources of a namespace. Call this when its watches stop or start."""
+        """Discard the cached resources of a namespace. Call this when its watches stop or start.
+
+        It has no effect if the operator watches the whole cluster.
+        """
         self._collections = {key: kept for key, kept in self._collections.items() if kept.namespace != namespace}
 
     def doubt(self) -> None:
@@ -265,7 +272,7 @@ def trimmed(body: Mapping[str, Any]) -> Body:
 
 
 def _content(body: Body) -> list[object]:
-    """Return a resource's spec and compared metadata.
+    """Return the parts of a resource that are compared to detect a change: its spec and some of its metadata.
 
     The spec is included because a new CRD can change its defaults without changing the generation.
     """

@@ -1,4 +1,4 @@
-"""Follows the versions of Secrets. It asks only for their metadata, and keeps nothing but names and versions."""
+"""Watches Secrets for changes. It requests only their metadata, and keeps only names and resourceVersions."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
@@ -70,7 +70,7 @@ class SecretWatch:
         self._notify(namespace, "")
 
     def take_event(self, namespace: str, secret: Body, *, deleted: bool) -> None:
-        """Record an event of the watch of a namespace."""
+        """Update or remove the recorded resourceVersion of a Secret after a watch event, and notify the listeners."""
         if deleted:
             self._versions[namespace].pop(_name(secret), None)
         else:
@@ -122,7 +122,10 @@ class SecretWatch:
 
 
 def _reduced(secret: Body) -> Body:
-    """Drop the annotations, in which `kubectl apply` keeps a copy of the values."""
+    """Reduce a Secret to its namespace, name and resourceVersion.
+
+    This drops the annotations, in which `kubectl apply` keeps a copy of the Secret's values.
+    """
     return {"metadata": {field: secret["metadata"][field] for field in ("namespace", "name", "resourceVersion")}}
 
 

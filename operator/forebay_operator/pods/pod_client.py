@@ -46,7 +46,7 @@ Listing takes time from a Store's clients, so a long list is fetched less often.
 """
 
 _OWN_ANSWER = ((LOCAL, "1"),)
-"""gRPC metadata that makes a mirror answer a call itself, instead of forwarding it to the primary."""
+"""The gRPC metadata that makes a Store's standby pod (mirror) answer a call itself, not forward it to the primary."""
 _REMEDIES = {
     StatusCode.UNAVAILABLE: "check the pod's log, and whether a NetworkPolicy blocks the operator",
     StatusCode.DEADLINE_EXCEEDED: "check the pod's log, and whether it has enough CPU",
@@ -59,7 +59,10 @@ class PodClient:
     """Calls the service in one pod. A failed call never raises; it is reported in `PodView.problem`."""
 
     def __init__(self, name: str, channel: ClientChannel, slots: asyncio.Semaphore) -> None:
-        """`slots` limits the concurrent calls to all pods."""
+        """Create the client for the pod `name`.
+
+        `slots` is shared by all pods' clients, and limits their concurrent calls.
+        """
         self.name = name
         self.channel = channel
         self._slots = slots
@@ -75,8 +78,8 @@ class PodClient:
     async def view(self, *, brief: bool = False) -> PodView:
         """Fetch the pod's status, with the details for its kind of service, such as a Store's queues.
 
-        Each gRPC call times out after 5 s. With `brief`, the results for individual resources are left out, so the cost
-        does not grow with their number.
+        Each gRPC call times out after 5 s. With `brief`, those details and the results for individual resources are
+        left out, so the cost does not grow with the number of resources.
         """
         earlier = self._latest
         request = config_pb2.GetStatusRequest(brief=brief, results_since=self._token)

@@ -40,7 +40,10 @@ class PodClients:
     """A cache of `PodClient`s by service (`namespace/name`) and pod. Call `close` when done."""
 
     def __init__(self, directory: Path) -> None:
-        """`directory` receives the operator's certificates, in one subdirectory per service."""
+        """Create an empty cache.
+
+        The operator's certificate files are written to `directory`, in a subdirectory per service.
+        """
         self._directory = directory
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
         self._certificates: dict[str, CertificateDirectory] = {}

@@ -70,7 +70,10 @@ class PodView:
     spill_backlogs: tuple[config_pb2.SpillBacklog, ...] = ()
     """The pod's largest backlogs in its Spill."""
     packable_bytes: int = 0
-    """The largest number of bytes that a Compaction could compress in any single backlog of this pod."""
+    """The largest number of bytes that a Compaction could compress in any single backlog of this pod.
+
+    Durable subscriptions are not included. They are reported in `spill_usage`.
+    """
     spill_usage: SpillUsage | None = None
     warnings: tuple[Degradation, ...] = ()
 
@@ -118,7 +121,7 @@ class PodView:
     def links_of(self, name: str) -> list[router_pb2.LinkStatus]:
         """Return the statuses that this Router pod reports for the named RouterLink.
 
-        The list is empty if the pod has not tried to connect that link.
+        The list is empty if the pod has neither tried to connect that link nor suspended it.
         """
         return [link for link in self.router.links if link.name == name] if self.router else []
 

@@ -114,16 +114,19 @@ class BackupReconciler:
         return parse_resource(body, Store) if kind is STORE else parse_resource(body, Outfeed)
 
     async def _ensure_access(self, backup: ScheduledBackup, target: Store | Outfeed) -> None:
-        """Check the storage's credentials and the target's access rules, and issue the client certificate."""
+        """Prepare a backup Job's access to the object storage and to the Store or Outfeed that it backs up.
+
+        This checks the storage credentials and the service's access rules, and issues the Job's client certificate.
+        """
         await check_storage_secret(self._context.secrets, backup)
         principals = (resource_principal(backup.kind, backup.metadata.name, backup.metadata.namespace),)
         check_granted(target, principals, [METHOD], "the backup")
         await ensure_client_certificate(self._context, backup, ROLE, certificate_secret(backup), principals, [target])
 
     async def _is_serving(self, target: Store | Outfeed) -> bool:
-        """Return whether a pod of the target is ready.
+        """Return whether the Store or Outfeed to be backed up has a ready pod.
 
-        A Job would use up its retries while the target starts or restores.
+        Without this check, a backup Job would use up its retries while the service is starting or restoring its data.
         """
         pods = await self._context.kube.list_all(POD, target.metadata.namespace, f"{UID}={target.metadata.uid}")
         return any(map(is_ready, pods))

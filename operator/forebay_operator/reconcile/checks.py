@@ -63,8 +63,9 @@ def to_outcome(error: ReconcileError | ForbiddenError | InvalidError | None) -> 
 def check_ours(found: Body, wanted: Body) -> None:
     """Raise `NameTakenError` unless the existing object `found` may be updated to `wanted`.
 
-    That is allowed if it has the same controller, or has none and carries the operator's label (it was orphaned). An
-    object of a deleted resource with the same name is about to be garbage-collected, and raises `PendingError`.
+    That is allowed if both have the same controller, or if `found` is an orphan that carries the operator's label.
+    Raises `PendingError` instead if `found` belongs to a deleted resource with the same kind and name as the new owner.
+    Kubernetes is about to garbage-collect such an object.
     """
     controller, ours = controller_of(found), controller_of(wanted)
     is_managed = found["metadata"].get("labels", {}).get(MANAGED_BY) == MANAGER

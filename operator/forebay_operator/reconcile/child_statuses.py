@@ -1,4 +1,7 @@
-"""Writes the statuses of a service's children in the background, so that no change waits for thousands of writes."""
+"""Writes the statuses of a service's child resources, such as StoreQueues, in the background.
+
+A configuration change therefore does not have to wait for thousands of status writes.
+"""
 
 import asyncio
 import time
@@ -69,9 +72,10 @@ class ChildReport:
         return status
 
     def _with_pod_cause(self, condition: Body) -> Body:
-        """Add the reason why the service's pod is not running to a child resource's ServiceNotReady condition.
+        """Put the reason why the service's pod is not running into a child resource's ServiceNotReady condition.
 
-        The usual message refers users to the service's own conditions. Users in another namespace may not read those.
+        It replaces the usual message, which refers users to the service's own conditions. Users in another namespace
+        may not read those.
         """
         if (condition["type"], condition["reason"]) != ("Ready", "ServiceNotReady"):
             return condition
@@ -107,9 +111,9 @@ class Backlog:
     report: ChildReport
     children: dict[Identity, Body] = field(default_factory=dict)
     changed: dict[Identity, None] = field(default_factory=dict)
-    """The child resources that have changed, as an ordered set.
+    """The child resources whose statuses are written first, as an ordered set.
 
-    Their statuses are written before those of unchanged children.
+    They have changed, a problem with them has appeared, changed or ended, or the service was still applying them.
     """
     applying: set[Identity] = field(default_factory=set)
     """The child resources whose status says that the service is still applying them.

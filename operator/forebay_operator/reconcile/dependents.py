@@ -30,7 +30,7 @@ class Dependents:
             self._needed_by.setdefault(key, set()).add(dependent)
 
     def forget(self, dependent: Key) -> None:
-        """Remove a deleted resource."""
+        """Remove the recorded dependencies of a deleted resource."""
         for key in self._needs.pop(dependent, ()):
             self._needed_by[key].remove(dependent)
             if not self._needed_by[key]:
@@ -53,7 +53,7 @@ class Dependents:
             self._referring.setdefault(parent, Counter())[child.namespace] += 1
 
     def referring_namespaces(self, parent: Key) -> set[str]:
-        """Return the other namespaces in which watches have shown children of a service."""
+        """Return the other namespaces in which watch events have shown child resources of the service `parent`."""
         return set(self._referring.get(parent, ()))
 
     def of(self, key: Key) -> set[Key]:

@@ -16,8 +16,8 @@ async def check_storage_secret(
 ) -> list[CaSource]:
     """Check the Secret with the object storage credentials of a Compaction or ScheduledBackup.
 
-    Return a reference to the private CA in that Secret, if it has one. Raises `ReconcileError` if the credentials are
-    missing.
+    Return a reference to the private CA in that Secret, if it has one. Raises `ReconcileError` if the named Secret does
+    not exist, or if `needs_keys` is True and the credentials are missing.
     """
     spec = owner.spec
     if spec.object_storage is None:

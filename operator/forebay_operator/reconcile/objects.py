@@ -1,6 +1,7 @@
 """Applies the Kubernetes objects that the operator creates for a resource, such as StatefulSets.
 
-An object is applied only if its desired state has changed or someone has modified it.
+An object that this process has already applied is applied again only if its desired state has changed, or if someone
+has modified or deleted it.
 """
 
 from collections.abc import Mapping
@@ -44,10 +45,10 @@ class OwnedObjects:
         self._applied: dict[Identity, AppliedRecord] = {}
 
     async def ensure(self, body: Body, depth: Depth) -> None:
-        """Apply an object if necessary.
+        """Apply a Kubernetes object, unless it is unchanged since the operator last applied it.
 
-        Below `Depth.VERIFY`, no request is made if the same body was applied before and no watch has reported a change.
-        Raises `NameTakenError` if the name belongs to another owner.
+        If the same manifest was applied before and no watch has reported a change, no request is made, except in a full
+        reconcile (`Depth.VERIFY`). Raises `NameTakenError` if the name belongs to another owner.
         """
         identity, wanted = identity_of(body), digest(body)
         applied = self._applied.get(identity)
@@ -74,7 +75,8 @@ class OwnedObjects:
     def handle_event(self, body: Mapping[str, Any], *, deleted: bool) -> bool:
         """Return whether a watch event shows that an object was deleted or differs from what the operator applied.
 
-        If so, the object is dropped from the cache, so that the next reconcile applies it again.
+        If so, the object is dropped from the cache, so that the next reconcile applies it again. The result is also
+        True for an object that is not in the cache.
         """
         applied = self._applied.get(identity_of(body))
         if applied is not None and not deleted and applied.seen == fingerprint(body):
@@ -98,7 +100,10 @@ def owner_of(body: Mapping[str, Any]) -> Identity:
 
 
 def fingerprint(body: Mapping[str, Any]) -> str:
-    """Return a digest that changes with an object. Status changes are excluded if it has a generation."""
+    """Return a digest of a Kubernetes object's metadata, for detecting that the object was modified.
+
+    For an object that has a `metadata.generation`, a change to the status alone does not affect the digest.
+    """
     metadata = body["metadata"]
     version = metadata.get("generation") or metadata.get("resourceVersion")
     names = ("uid", "labels", "annotations", "ownerReferences", "deletionTimestamp")

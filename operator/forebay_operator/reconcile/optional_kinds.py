@@ -22,7 +22,7 @@ class OptionalKinds:
 
     def __init__(self, context: ReconcileContext) -> None:
         self.watched: Sequence[Kind] = ()
-        """The optional kinds to watch."""
+        """The additional kinds to watch: SparkApplication if its CRD is installed, and otherwise none."""
         self.changed = asyncio.Event()
         """An event that is set when the list of optional kinds to watch changes."""
         self._context = context

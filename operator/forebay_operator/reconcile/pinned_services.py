@@ -18,7 +18,11 @@ CHECKS_CLIENTS = "0.5.0"
 
 
 async def outdated_services(context: ReconcileContext, namespace: str, needed: str) -> list[str]:
-    """Return the services with a custom image whose pods report a version older than `needed`, or no version yet."""
+    """Return the kind and name of each service in a namespace that may run a release older than `needed`.
+
+    Only services with a custom `spec.image` are considered. One whose pods have not reported a version yet is assumed
+    to run `OLD_VERSION`.
+    """
     image = context.settings.image.name
     return [
         f"{service['kind']} {name_of(service)}"

@@ -42,7 +42,10 @@ from forebay_operator.workers import Outcome
 OBSERVE_SECONDS = 5.0
 VERIFY_SECONDS = 30.0
 RELIST_EVERY = 20
-"""Every this many periodic checks, the cache of child resources is reloaded even if it seems up to date."""
+"""Number of periodic checks between full reloads of the cache of child resources.
+
+A full reload happens even if the cache seems up to date.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -65,7 +68,10 @@ class Reconciler:
         self.secret_polls = SecretPolls(
             context.secret_cache, lambda: [*self.stores.states, *self.stores.paused], context.put
         )
-        """The poller of the Secrets that Stores refer to. It ensures that a password is revoked within seconds."""
+        """The poller of the Secrets that Stores refer to.
+
+        It ensures that a password is revoked within seconds even if the operator cannot watch its Secret.
+        """
         context.secret_watch.listeners.append(self._secret_changed)
         self.optional_kinds = OptionalKinds(context)
         self.watches_changed = self.optional_kinds.changed
@@ -86,8 +92,8 @@ class Reconciler:
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
         """Reconcile one resource.
 
-        If the operator has lost access to its namespace, drop the resource's cached state instead. For a Store, also
-        update the statuses of its children in other namespaces.
+        If the operator has lost access to its namespace, drop the resource's cached state instead. If such a resource
+        is a Store, also update the statuses of its children in other namespaces.
         """
         if key.namespace not in self.namespaces.denied:
             try:
@@ -136,7 +142,7 @@ class Reconciler:
             self._context.put(key)
 
     async def check_index(self) -> None:
-        """Periodically find the changes that the watches have missed."""
+        """Periodically check the cache of child resources for changes that the Kubernetes watches have missed."""
         for number in count(1):
             await asyncio.sleep(VERIFY_SECONDS)
             await self.repair_index(everything=number % RELIST_EVERY == 0)

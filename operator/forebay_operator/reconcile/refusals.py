@@ -20,15 +20,18 @@ Other failures, such as a claim that is still terminating, resolve by themselves
 """
 DELAYS = ("FailedMount", "FailedAttachVolume", "FailedMapVolume", "FailedCreatePodSandBox", "NetworkNotReady")
 LASTING_COUNT = 5
-"""Number of times that a node must fail to create a pod's containers before the operator reports a failure."""
+"""Number of times that a node must fail to create a pod's containers before the operator reports a failure.
+
+This applies to the pods of Compactions and ScheduledBackups. For a service, the status shows the first such delay.
+"""
 MAX_CAUSE_LENGTH = 750
 
 
 async def pod_refusal(kube: KubeClient, owner: Body, pods: Sequence[Body]) -> ResourceIssue | None:
     """Return the latest reason why the API server refused to create a pod or volume claim for `owner`.
 
-    The reason comes from Kubernetes Events. Return None if there was no refusal, or if a pod or claim was created after
-    it.
+    The reason comes from Kubernetes Events. Return None unless the latest failure was a refusal, and no pod or claim
+    was created after it.
     """
     events = await _events_of(kube, owner)
     failures = (event for event in events if event.get("reason") == "FailedCreate")

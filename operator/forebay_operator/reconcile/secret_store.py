@@ -11,7 +11,10 @@ from forebay_operator.reconcile.checks import check_ours, controller_of
 
 
 class SecretStore:
-    """Reads Secrets, and writes the operator's own by compare-and-swap."""
+    """Reads Kubernetes Secrets, and writes those that the operator manages.
+
+    Updates are conditional on the resourceVersion, so that they cannot overwrite a concurrent change.
+    """
 
     def __init__(self, kube: KubeClient) -> None:
         self._kube = kube
@@ -28,10 +31,10 @@ class SecretStore:
         return await self._kube.version_of(SECRET, namespace, name, cached=cached)
 
     async def put(self, body: Body, found: Body | None) -> Body:
-        """Write a Secret unless `found`, the existing one, is already up to date, and return the result.
+        """Create or update the Secret `body`, and return the result.
 
-        Its data changes in one step. Raises `ConflictError` on a concurrent write, and `NameTakenError` if it has
-        another owner.
+        `found` is the existing Secret, or None. Nothing is written if it is already up to date. All data keys change
+        atomically. Raises `ConflictError` on a concurrent write, and `NameTakenError` if the Secret has another owner.
         """
         if found is None:
             return await self._kube.create(body)

@@ -106,7 +106,7 @@ class ServiceReconciler(Generic[S]):
 
     def __init__(self, context: ReconcileContext, kind: ServiceKind[S]) -> None:
         self.states: dict[Key, ObservedService] = {}
-        """The services that exist and are not paused."""
+        """The last observed state of each service that exists and is not paused."""
         self.paused: dict[Key, ObservedService] = {}
         self._context = context
         self._kind: ServiceKind[S] = kind
@@ -336,7 +336,7 @@ class ServiceReconciler(Generic[S]):
             await self._review_volumes(key, observed, depth)
 
     async def _review_volumes(self, key: Key, observed: ObservedService, depth: Depth) -> None:
-        """Record the service's volume claim, and look for claims that deleted services have left behind.
+        """Record the service's volume claim. For a new service, also look for claims left by deleted services.
 
         The result is only a hint in the service's status, so API errors here do not fail the reconcile.
         """
@@ -405,7 +405,10 @@ class ServiceReconciler(Generic[S]):
         observed.clients = self._publisher.clients(service, observed.workload.pods)
 
     async def _observe(self, key: Key) -> Outcome:
-        """Poll the pods and update the statuses."""
+        """Poll a service's pods, and update the statuses of the service and its child resources.
+
+        A reconcile is queued if one is needed, for example because a pod has a different configuration revision.
+        """
         observed = self.states.get(key)
         if observed and not observed.issue and _has_unexplained_pod(observed.workload):
             self._context.put(key)
@@ -422,7 +425,9 @@ class ServiceReconciler(Generic[S]):
     async def _orphaned(self, key: Key, children: Sequence[Body]) -> Outcome:
         """Handle a service that does not exist.
 
-        Discard its cached state, and set ParentMissing in the status of each resource that still refers to it.
+        Discard its cached state, and update the status of each resource that still refers to it. A resource in the same
+        namespace gets the reason ParentMissing unless it is paused. One in another namespace is not told that the
+        service is missing.
         """
         self.states.pop(key, None)
         if self._kind.kind in KINDS_WITH_DATA and key in self._context.known:
@@ -443,7 +448,8 @@ class ServiceReconciler(Generic[S]):
     def _next_state(self, key: Key, service: Body, children: Sequence[Body]) -> ObservedService:
         """Return the initial state for a new reconcile of a service, based on the state from the previous one.
 
-        The known pods are carried over, because they keep running even if this reconcile fails early.
+        The known pods are carried over, because they keep running even if this reconcile fails early. Nothing is
+        carried over if the service was deleted and created again.
         """
         former = self.paused.pop(key, None) or self.states.get(key, ObservedService(service))
         if former.service["metadata"]["uid"] != service["metadata"]["uid"]:
@@ -506,7 +512,7 @@ class ServiceReconciler(Generic[S]):
 
 
 def _has_unexplained_pod(workload: Workload) -> bool:
-    """Return whether a pod is missing or stuck for no known reason.
+    """Return whether a pod is missing or is still being created, and no cause of the delay is known.
 
     Only Events, which are not watched, give the cause.
     """

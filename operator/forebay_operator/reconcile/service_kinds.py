@@ -72,7 +72,7 @@ class ObjectBuilder(Protocol[S_contra]):
     """A function that builds the Kubernetes objects of a service."""
 
     def __call__(self, service: S_contra, spill_hash: str, settings: Settings, /, *, monitoring: bool) -> list[Body]:
-        """Return all objects except Secrets, in the order to apply them."""
+        """Return all Kubernetes objects of a service except its Secrets, in the order in which to apply them."""
 
 
 @dataclass(frozen=True)
@@ -86,7 +86,7 @@ class ChildKind:
 
 @dataclass(frozen=True)
 class Rollout:
-    """The hooks for a service kind whose pods the operator, not the StatefulSet controller, replaces and removes."""
+    """The hooks for a service kind whose rollouts and scale-downs the operator controls itself."""
 
     admit: Callable[[Body, Workload, Sequence[PodClient], Manifests], Awaitable[Body]]
     """A function that returns a service's manifest without the spec changes that are not safe to apply yet."""

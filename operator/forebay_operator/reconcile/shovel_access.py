@@ -50,8 +50,9 @@ async def connect_endpoints(context: ReconcileContext, shovel: Shovel, secrets: 
     The manifests are reduced to what the Shovel needs to connect. `secrets` are the Secret values of the Shovel's
     configuration.
 
-    Raises `ReconcileError` if the source or destination is missing or denies access, unless the Shovel is paused. An
-    existing certificate is renewed before the error is raised, because the pod keeps running with its previous
+    Raises `ReconcileError` if the source or destination is missing, is invalid or denies access, unless `spec.pause` is
+    set. It is always an error if the client certificate for a remote destination comes from this namespace's own CA. An
+    existing certificate is renewed before an error is raised, because the pod keeps running with its previous
     configuration.
     """
     names = ServiceNames.of(shovel)

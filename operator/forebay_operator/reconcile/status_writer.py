@@ -30,13 +30,13 @@ REFILL = timedelta(minutes=5)
 
 
 class StatusWriter:
-    """Writes statuses, and the Events of their transitions."""
+    """Writes the statuses of resources, and posts a Kubernetes Event when a condition changes."""
 
     def __init__(self, kube: KubeClient, now: Callable[[], datetime]) -> None:
         self._kube = kube
         self._now = now
         self._written: dict[str, datetime] = {}
-        """The time of each resource's last status write, by UID, oldest first."""
+        """The time of the last status write of each recently written resource, by UID, oldest first."""
         self._budget = EventBudget(now)
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_WRITES)
 
@@ -52,7 +52,10 @@ class StatusWriter:
             raise failures[0]
 
     def is_due(self, resource: Body, status: Body) -> bool:
-        """Return whether `write` would send a request."""
+        """Return whether `status` has to be written to the resource now.
+
+        It does not if nothing has changed, or if the only changes are rate-limited and the last write was recent.
+        """
         old = resource.get("status", {})
         new = with_kstatus(resource, status, self._now())
         written = self._written.get(resource["metadata"]["uid"])

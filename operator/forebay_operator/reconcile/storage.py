@@ -1,4 +1,4 @@
-"""Applies changes to the size and storage class of a StatefulSet's volumes.
+"""Applies changes to the volume size and storage class of a StatefulSet. Existing volumes keep their class.
 
 This needs special handling, because the volume claim templates of a StatefulSet are immutable.
 """
@@ -29,7 +29,10 @@ Kubernetes itself records no such time unless the storage driver responds.
 EXPANSION_TIME = timedelta(minutes=5)
 """Time after which an unfinished expansion is reported."""
 MAX_STORE_PODS = 5
-"""Maximum number of a Store's pods, including mirrors. The operator may not list claims, so it gets each by name."""
+"""Maximum number of a Store's pods, including mirrors (standby replicas).
+
+The operator may not list volume claims, so it looks up the claim of each possible pod by name.
+"""
 
 
 async def ensure_stateful_set(context: ReconcileContext, body: Body, depth: Depth) -> list[ResourceIssue]:
@@ -153,7 +156,8 @@ def is_recent(volume: Body, now: datetime) -> bool:
 def outdated_pending(claims: Sequence[Body], template: Body) -> list[ResourceIssue]:
     """Return a warning if Pending volume claims differ from the claim `template` in size or storage class.
 
-    A Pending claim cannot be edited, so the user has to delete it.
+    A Pending claim cannot be edited, so the user has to delete it. Claims that ask for existing data, such as a
+    snapshot or a particular volume, are ignored.
     """
     wanted = template["spec"].get("storageClassName")
     names = ", ".join(

@@ -29,7 +29,7 @@ The value is the name of the spec field and the kind that it refers to, such as 
 
 
 class WatchEventMapper:
-    """Converts watch events into work queue keys."""
+    """Determines which Forebay resources must be reconciled after a Kubernetes watch event."""
 
     def __init__(self, dependents: Dependents, objects: OwnedObjects) -> None:
         self._dependents = dependents
@@ -69,8 +69,8 @@ class WatchEventMapper:
     def _affected(self, body: WatchedObject, deleted: bool) -> set[Key]:
         """Return the resources to reconcile after a resource has changed.
 
-        These are the service that it refers to, the one that it referred to before, and the resources that depend on
-        it. The resource itself is included too, unless it is reconciled as part of a service, as a queue is.
+        These are the service or Spill that it refers to, the one that it referred to before, and the resources that
+        depend on it. The resource itself is included too, unless it is reconciled as part of a service, as a queue is.
         """
         key = Key(*identity_of(body))
         own = key if key.kind not in CHILD_KINDS else None

@@ -50,8 +50,8 @@ def is_adopted(pod: Body, owner: Resource, stateful_set: Body | None) -> bool:
 def is_member(pod: Body, owner: Resource, name: str) -> bool:
     """Return whether a pod belongs to the StatefulSet `name` of the resource `owner`.
 
-    The name and UID are both checked. This rules out a copied pod, and a pod left by a deleted resource of the same
-    name.
+    The pod's name is checked, and so is its owner UID label if it has one. This rules out a copied pod, and a pod left
+    by a deleted resource of the same name.
     """
     stateful_set, _, ordinal = name_of(pod).rpartition("-")
     uid = pod["metadata"]["labels"].get(UID, owner.metadata.uid)
@@ -81,7 +81,11 @@ async def ensure_all(context: ReconcileContext, bodies: Sequence[Body], depth: D
 
 
 async def ensure_service(context: ReconcileContext, body: Body, depth: Depth) -> None:
-    """Apply a Service. To change its load balancer class, switch it to ClusterIP first; the cluster IP is kept."""
+    """Apply a Kubernetes Service, even if its load balancer class has changed.
+
+    The API server refuses a change of that class. In that case, this function first switches the Service to type
+    ClusterIP, and then applies it again. The cluster IP is kept.
+    """
     try:
         await context.objects.ensure(body, depth)
     except InvalidError as error:

@@ -12,7 +12,10 @@ from forebay_operator.resources.labels import MANAGED_LABELS, PART_OF
 from forebay_operator.settings import Settings
 
 FOREBAY_PODS = {"podSelector": {"matchLabels": {PART_OF: MANAGED_LABELS[PART_OF]}}}
-"""The NetworkPolicy peer that selects the pods of the operator's resources and of the kubectl plugin."""
+"""The NetworkPolicy peer that selects Forebay's pods in the policy's namespace, by their `part-of` label.
+
+The pods that the operator and the kubectl plugin create have this label, and so do the operator's own pods.
+"""
 
 
 class Audience(Enum):
@@ -21,7 +24,7 @@ class Audience(Enum):
     FOREBAY = auto()
     """A port that only Forebay's own pods may reach. The operator's NetworkPolicy settings do not affect it."""
     CLIENTS = auto()
-    """Clients in the cluster."""
+    """A port for clients inside the cluster. The setting `networkPolicy.clients` can restrict who may reach it."""
     EXTERNAL = auto()
     """A port for clients outside the cluster, which come through a load balancer or a node port.
 

@@ -29,12 +29,15 @@ REFUSED = 2
 
 
 def certificate_secret(backup: ScheduledBackup) -> str:
-    """Return the name of the Secret with the client certificate of the Jobs."""
+    """Return the name of the Secret with the client certificate that a ScheduledBackup's Jobs use."""
     return f"{backup.metadata.name}-{ROLE}-tls"
 
 
 def backup_job(backup: ScheduledBackup, target: Store | Outfeed, run: Run, settings: Settings) -> Body:
-    """Build a run's Job. Jobs are immutable: create it, never re-apply it."""
+    """Build the Kubernetes Job for one run of a ScheduledBackup.
+
+    Jobs are immutable, so create the result once and never apply it again.
+    """
     memory = quantity(BASE_MEMORY + 2 * part_size(target.spec.storage.size))
     resources = {"requests": {"cpu": "50m", "memory": memory}, "limits": {"memory": memory}}
     process = ContainerSpec(

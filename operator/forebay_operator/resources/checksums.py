@@ -17,9 +17,9 @@ def digest(value: Any) -> str:
 
 
 def server_digest(url: str) -> str:
-    """Return a digest of the server in a Redis URL, without the credentials.
+    """Return a digest that identifies the Redis server in a URL, ignoring the URL's credentials and options.
 
-    The text may come from a Secret and be malformed, so everything that could be a password is omitted.
+    The URL may come from a Secret and be malformed, so everything that could be a password is omitted.
     """
     scheme, separator, rest = url.partition("://")
     rest = rest.partition("?")[0]

@@ -114,7 +114,7 @@ def multicast_listeners(node: ConduitNode) -> Iterator[Listener]:
 
 
 def peer_service_count(node: ConduitNode) -> int:
-    """Return the number of pods that get their own Service; 0 on the host network."""
+    """Return how many per-pod Services a ConduitNode needs: one for each replica, or 0 if it uses the host network."""
     return 0 if node.spec.host_network else node.spec.replicas
 
 

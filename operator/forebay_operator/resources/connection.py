@@ -89,7 +89,11 @@ def _identity(certificates: Certificates) -> dict[str, bytes]:
 
 
 def _uris(store: Store, user: StoreUser, password: str) -> dict[str, str]:
-    """Return a URI for each enabled listener, with the virtual host of the user's first permission."""
+    """Return a StoreUser's connection URIs, by Secret key such as `AMQP_URI`.
+
+    There is one for each enabled AMQP or MQTT listener. They use the virtual host of the user's first permission, or
+    the default virtual host if the user has no permissions.
+    """
     host = user.spec.permissions[0].virtual_host if user.spec.permissions else DEFAULT_HOST
     amqp = user.username, f"/{quote(host, safe='')}"
     mqtt = user.username if host == DEFAULT_HOST else f"{host}:{user.username}", ""

@@ -12,7 +12,8 @@ GROUP = "rbac.authorization.k8s.io"
 def lease_rbac(owner: Resource, role: str, name: str, other_account: str | None = None) -> list[Body]:
     """Build the Role and RoleBinding that let a Store's pods use their Lease to elect a primary.
 
-    `name` is the name of both the Lease and the pods' service account.
+    `name` is the name of both the Lease and the pods' default service account. If `other_account` is given, that
+    service account gets the same permissions.
     """
     leases = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"]}
     rules = [

@@ -104,7 +104,7 @@ class SpillNames(Names):
 
     @property
     def valkey(self) -> str:
-        """The name of all objects of the managed Valkey."""
+        """The name that the Kubernetes objects of a Spill's operator-managed Valkey server share."""
         return valkey_name(self.name)
 
     @property
@@ -147,9 +147,9 @@ class CompactionNames(Names):
         return f"{self.name}-{generation}-{due.astimezone(UTC):%Y%m%d%H%M}"
 
     def continuous_run(self, generation: int, due: datetime) -> str:
-        """Return a name for a run of a continuous archive, with a timestamp that includes the seconds.
+        """Return a name for a Compaction run, with a timestamp that includes the seconds.
 
-        Seconds are needed because the job can restart within a minute. The name has the same length as those from the
-        `run` method.
+        It is used for a continuous archive, which can restart within a minute, and for a run that only compresses
+        backlogs. The name has the same length as those from the `run` method.
         """
         return f"{self.name}-{generation}-{due.astimezone(UTC):%y%m%d%H%M%S}"

@@ -13,14 +13,15 @@ from forebay_operator.resources.ownership import owned
 
 TCP, UDP = "TCP", "UDP"
 PASS_THROUGH = "tls"  # noqa: S105 not a password
-"""The `appProtocol` for Service ports that use TLS, including gRPC ports.
+"""The `appProtocol` for Service ports that use TLS, including gRPC ports. An HTTPS port uses `https` instead.
 
 With the value `grpc`, a service mesh would try to parse the encrypted traffic as plain HTTP/2.
 """
 OPAQUE = "tcp"
-"""The `appProtocol` of a port without TLS or HTTP.
+"""The `appProtocol` for unencrypted TCP ports with a protocol such as AMQP, MQTT or NNTP.
 
-A mesh that had to detect the protocol would wait forever if the server speaks first.
+It tells a service mesh not to detect the protocol. Detection would wait forever for the client's first bytes if the
+server has to speak first.
 """
 MANAGED_PODS = {"podSelector": {"matchLabels": MANAGED_LABELS}}
 """The NetworkPolicy peer that selects the operator-managed pods of the same namespace."""
@@ -35,7 +36,10 @@ def service(owner: Resource, role: str, name: str, ports: Sequence[Body], **more
 
 
 def configured_service(body: Body, options: ServiceOptions | None, default: ServiceType) -> Body:
-    """Return a Service with the type, annotations and load balancer that its resource asks for."""
+    """Return the Kubernetes Service `body` with the type, annotations and load balancer settings in `options`.
+
+    `default` is the type to use if `options` sets none.
+    """
     options = options or ServiceOptions()
     metadata = body["metadata"] | non_empty(annotations=options.annotations)
     balancer = non_empty(

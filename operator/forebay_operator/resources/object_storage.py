@@ -1,4 +1,4 @@
-"""Translates `objectStorage` into what a container needs."""
+"""Derives the credentials that a container needs from a resource's `objectStorage` settings."""
 
 from forebay.api.pods.container import StorageCredentials
 from forebay.api.v1alpha1 import ObjectStorage

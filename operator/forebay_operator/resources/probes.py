@@ -18,9 +18,10 @@ def http_probes() -> Body:
 
 
 def tcp_probes(port: str) -> Body:
-    """Build TCP probes, because a Valkey image need not contain a client.
+    """Build the startup, liveness and readiness probes for a Valkey server, as TCP checks of `port`.
 
-    Valkey listens before it has loaded its data, and tells clients to wait until then.
+    They run no command, because a Valkey image need not contain a client. Valkey accepts connections before it has
+    loaded its data, and tells clients to wait until it has.
     """
     connect = {"tcpSocket": {"port": port}}
     return {

@@ -28,7 +28,10 @@ If the Job failed, the operator then creates it again.
 
 
 def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
-    """Build the purge Job for a service. Jobs are immutable: create it, never re-apply it."""
+    """Build the Job that removes a deleted service's Redis keys from a Spill.
+
+    Jobs are immutable, so create the result once and never apply it again.
+    """
     base = pod_base(spill, ROLE, settings, settings.service)
     template = build_pod(base, spill.spec.purge_pod or _server_options(spill), process(spill, kind, uid, settings))
     template["spec"]["restartPolicy"] = "Never"
@@ -43,10 +46,10 @@ def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
 
 
 def _server_options(spill: Spill) -> PodOptions:
-    """Return the pod options for the Job that deletes a removed service's keys from a Spill.
+    """Return the default pod options for the Job that deletes a removed service's keys from a Spill.
 
-    They are copied from the Spill's Valkey pod, and limited to those that a cluster's admission policies may require,
-    such as labels and the security context.
+    If the Spill has a managed Valkey, they are copied from its pod options. Only those that a cluster's admission
+    policies may require are copied, such as labels and the security context.
     """
     own = spill.spec.managed.pod if spill.spec.managed else None
     shared = ("labels", "annotations", "securityContext", "resources", "serviceAccountName")

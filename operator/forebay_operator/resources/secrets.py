@@ -72,7 +72,11 @@ def recorded_clients(secret: Body) -> set[str]:
 def valkey_secret(
     spill: Spill, password: str, transport: Transport = Transport.PLAIN, certificates: Certificates | None = None
 ) -> Body:
-    """Build a managed Valkey's Secret, with the password in a client URL and in the server's configuration."""
+    """Build the Secret of a Spill's operator-managed Valkey server.
+
+    It contains the password three times: on its own, in the URL for clients, and in the server's configuration file. It
+    also contains the TLS `certificates`, if they are given.
+    """
     names = SpillNames.of(spill)
     url = names.url(transport, password)
     if certificates and transport is Transport.TLS:

@@ -41,7 +41,10 @@ POD_VARIABLE = "FOREBAY_POD"
 ENDPOINTS_SECONDS = 3
 """Seconds for which a terminating pod keeps serving, so that load balancers have time to stop routing to it."""
 GRACE_SECONDS = 45
-"""Termination grace period in seconds. Draining takes up to 28 s, and a final flush follows."""
+"""Termination grace period of a service's pods, in seconds.
+
+It must be longer than the service's own time limit for a graceful shutdown (`DrainSettings.total`).
+"""
 
 
 @dataclass(frozen=True)
@@ -55,13 +58,13 @@ class Listener:
     callers: tuple[Body, ...] = ()
     """The NetworkPolicy peers that may connect to this port by default. An empty tuple allows any address.
 
-    The operator's settings can restrict this further.
+    For client and metrics ports, the operator's settings can replace this list.
     """
     protocol: str = TCP
     outside: bool = False
     """Whether the port is left out of the main Service, which clients in the cluster use.
 
-    Such a port is either on a separate external Service, or used only between the service's own pods.
+    Examples are a port on a separate external Service, and a port that only the service's own pods use.
     """
     checks_addresses: bool = False
     """Whether the server checks the IP addresses of clients on this port.
@@ -78,12 +81,15 @@ def is_exposed(resource: Service) -> bool:
 
 
 def client_audience(resource: Service) -> Audience:
-    """Return the `Audience` of the ports of a resource's client Service."""
+    """Return whether the ports of a resource's main Service are for clients inside or outside the cluster."""
     return Audience.EXTERNAL if is_exposed(resource) else Audience.CLIENTS
 
 
 def external_audience(options: ServiceOptions | None) -> Audience:
-    """Return the `Audience` of the ports of an external Service, whose default type is LoadBalancer."""
+    """Return whether the ports of a Service meant for external access have clients inside or outside the cluster.
+
+    They are outside unless `options` changes the Service's type from the default, LoadBalancer, to ClusterIP.
+    """
     return Audience.CLIENTS if options and options.type is ServiceType.CLUSTER_IP else Audience.EXTERNAL
 
 
@@ -158,14 +164,15 @@ def service_objects(
 def service_leftovers(resource: Service, settings: Settings, *, monitoring: bool) -> list[tuple[Kind, str]]:
     """Return the kinds and names of a service's objects that should be deleted.
 
-    The list has its ServiceMonitor if the operator's settings turn ServiceMonitors off, and is otherwise empty.
+    The list has its ServiceMonitor if that CRD is installed (`monitoring`) but the operator's settings turn
+    ServiceMonitors off. Otherwise, it is empty.
     """
     is_unwanted = monitoring and not settings.monitoring.service_monitor
     return [(SERVICE_MONITOR, ServiceNames.of(resource).main)] if is_unwanted else []
 
 
 def account(resource: Service, names: ServiceNames) -> Body:
-    """Build the ServiceAccount for the pods of a service. It has no permissions by default."""
+    """Build the ServiceAccount for the pods of a service. Any permissions are granted separately."""
     return owned(resource, names.role, "v1", "ServiceAccount", names.main, automountServiceAccountToken=False)
 
 

@@ -15,7 +15,10 @@ MIN_OVERHEAD = 384 * MEBIBYTE
 
 
 def spark_job(run: SparkRun, settings: Settings) -> Body:
-    """Build a run's Job. Jobs are immutable: create it, never re-apply it."""
+    """Build the single-pod Kubernetes Job for one run of a Compaction.
+
+    Jobs are immutable, so create the result once and never apply it again.
+    """
     spec = run.compaction.spec
     template = run_template(run, DRIVER, settings, "spark", resources(spec), command(run))
     template["spec"]["restartPolicy"] = "Never"
@@ -47,7 +50,7 @@ def command(run: SparkRun) -> list[str]:
 def resources(spec: CompactionSpec) -> Body:
     """Return the CPU and memory requests and limits of a Spark Job's pod.
 
-    The memory is the driver's Java heap plus the overhead that Spark would add for PySpark.
+    The memory is the driver's Java heap plus an overhead for Python and other memory outside the heap.
     """
     driver = spec.driver
     heap = driver.memory

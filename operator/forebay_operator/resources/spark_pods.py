@@ -69,7 +69,7 @@ def run_template(
 
 
 def has_credentials(spec: CompactionSpec) -> bool:
-    """Return whether the runs get a client certificate or the credentials of an object storage."""
+    """Return whether a Compaction's pods get a client certificate or credentials for object storage."""
     return bool(called_methods(spec) or spec.object_storage)
 
 
@@ -116,7 +116,10 @@ def run_pod_options(run: SparkRun) -> PodOptions:
 
 
 def add_passwd(template: Body) -> None:
-    """Mount an /etc/passwd: Hadoop fails if the user has no name, and the image's file is read-only."""
+    """Mount a generated /etc/passwd with an entry for the pod's user into a pod template.
+
+    Hadoop fails if the user has no name, and the /etc/passwd in the image is read-only.
+    """
     identity = template["spec"]["securityContext"]
     entry = f"forebay:x:{identity['runAsUser']}:{identity.get('runAsGroup', 0)}::/tmp:/usr/sbin/nologin\n"
     template["metadata"].setdefault("annotations", {})[PASSWD] = entry

@@ -29,7 +29,10 @@ _JAVA_PORT = re.compile(
 
 
 def block_manager_port(spec: CompactionSpec) -> int | None:
-    """Return the port that an executor opens once its driver has registered it; None if it is random."""
+    """Return the port of the Spark block manager in a Compaction's executors, or None if it is random.
+
+    An executor opens this port once its driver has registered it.
+    """
     return _port(spec.spark_conf.get(BLOCK_MANAGER, BLOCK_MANAGER_PORT))
 
 

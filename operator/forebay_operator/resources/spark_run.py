@@ -37,7 +37,7 @@ RESULT_FILE = "/dev/termination-log"
 
 @dataclass(frozen=True)
 class SparkRun:
-    """A run that is about to be created."""
+    """The inputs for building the Job or SparkApplication of one Compaction run."""
 
     compaction: Compaction
     target: Spill | Outfeed | Store
@@ -69,7 +69,10 @@ class SparkRun:
         return [self.compaction.spec.job.value, *_ARGUMENTS[self.compaction.spec.job](self), "--figures", RESULT_FILE]
 
     def configuration(self, needed: Mapping[str, str]) -> dict[str, str]:
-        """Return the Spark configuration: the engine's `needed` settings, overridden by `spec.sparkConf`."""
+        """Return the run's Spark properties: the defaults in `needed`, overridden by the Compaction's `spec.sparkConf`.
+
+        The Spark UI is disabled unless one of them enables it.
+        """
         # A run reports through its statistics, not through the Spark UI.
         return {"spark.ui.enabled": "false", **needed, **self.compaction.spec.spark_conf}
 

@@ -76,8 +76,8 @@ def store_leftovers(store: Store) -> list[tuple[Kind, str]]:
 def user_listeners(store: Store) -> list[Listener]:
     """Return the ports on which StoreUsers log in to a Store, such as those for AMQP and MQTT.
 
-    The NetworkPolicy opens them to the same clients as the gRPC port. With mirrors, the result also has the port on
-    which the Store's pods relay client connections to each other.
+    The NetworkPolicy opens them to the same clients as the gRPC port. If the Store has mirrors and any such port other
+    than `grpcs`, the result also has the port on which its pods relay client connections to each other.
     """
     configured = store.spec.listeners
     # Failed logins are limited by client address.

@@ -125,7 +125,10 @@ def serves(pod: Body, transport: Transport) -> bool:
 
 
 def command(spill: Spill, managed: ManagedSpill) -> tuple[str, ...]:
-    """Return the server's command line: no eviction, and every write goes to an append-only file."""
+    """Return the command line of a Spill's Valkey server.
+
+    The server never evicts keys, and records every write in an append-only file.
+    """
     options = {
         "dir": DATA,
         "port": str(VALKEY_PORT),

@@ -7,7 +7,7 @@ from forebay_operator.resources.labels import selector
 from forebay_operator.resources.ownership import owned
 
 VOLUME = "data"
-"""The name of the claim template."""
+"""The name of a StatefulSet's volume claim template, which is also the prefix of its claims' names."""
 
 
 def stateful_set(
@@ -58,9 +58,8 @@ def disruption_budget(owner: Resource, role: str, name: str) -> Body:
     """Build a PodDisruptionBudget that allows one eviction at a time. Unready pods can always be evicted.
 
     In a Store with mirrors, a pod is ready only while it is in sync, so a node drain waits for replication to catch up.
-
     A service with a single pod can be evicted too. A stricter budget would block every drain and protect nothing,
-    because an eviction shuts the pod down gracefully, and unsent data stays on its volume.
+    because an eviction shuts the pod down gracefully, and any data on its persistent volume is kept.
     """
     spec = {
         "maxUnavailable": 1,

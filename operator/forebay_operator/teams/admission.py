@@ -32,7 +32,10 @@ _REWRITTEN = ("storeRef", *PASSWORD_FIELDS, "certificateName")
 
 
 def not_granted(child: Body, field: str = "storeRef") -> NotGrantedError:
-    """Return the error for a namespace without a grant. It does not reveal whether the Store exists."""
+    """Return the error for a resource whose namespace is not listed in its Store's `spec.grants`.
+
+    The message does not reveal whether the Store exists.
+    """
     store = "{namespace}/{name}".format_map(child["spec"][field])
     remedy = f"correct spec.{field}, or ask the Store's owner to extend its spec.grants"
     return NotGrantedError(f"no Store {store} admits namespace {child['metadata']['namespace']}; {remedy}")
@@ -56,7 +59,7 @@ class Candidate(NamedTuple):
         """Prepare a resource from another namespace for a Store's configuration.
 
         The resource is restricted to what `grant`, its namespace's entry in the Store's `spec.grants`, allows. Raises
-        `ReconcileError` if it exceeds the grant or is invalid.
+        `ReconcileError` if it exceeds the grant, is invalid, or has the annotation that pauses it.
         """
         if is_paused(child):
             raise NotGrantedError(f"only the Store's namespace can pause resources; remove {PAUSED_ANNOTATION}")
@@ -72,7 +75,8 @@ class Admission:
     """Decides which queues, exchanges, users and policies are included in a Store's configuration.
 
     A user that is rejected loses its access. A queue or exchange that was accepted once stays in the configuration
-    until its resource is deleted. If it were left out, the Store would stop serving its data and eventually delete it.
+    until its resource is deleted, or a resource in the Store's own namespace takes its name. If it were left out, the
+    Store would stop serving its data and eventually delete it.
     """
 
     def __init__(
@@ -92,7 +96,8 @@ class Admission:
         self.children = [child for child in children if not is_foreign(child)]
         """The resources to include in the Store's configuration.
 
-        Users from other namespaces are not yet moved to the Store's namespace, because their Secrets are in their own.
+        StoreUsers from other namespaces still have their original namespace here, because their Secrets are in that
+        namespace. They are moved to the Store's namespace later.
         """
         self.issues: dict[Identity, ResourceIssue] = {}
         self._suspended: list[str] = []
@@ -189,10 +194,11 @@ class Admission:
         self._sizes[namespace] += size
 
     def _retain(self, manifest: Body) -> str:
-        """Keep the previously accepted version of a queue or exchange in the Store's configuration.
+        """Keep the previously accepted version of a queue, exchange or policy in the Store's configuration.
 
         If its namespace may no longer use it, it is kept in a suspended form, which moves no messages. Return a phrase
-        that tells the user what happened, to append to an error message.
+        that tells the user what happened, to append to an error message. For a StoreUser, or if another resource has
+        taken the name, nothing is kept and the phrase is empty.
         """
         if manifest["kind"] == USER or not self._taken.isdisjoint(_keys(manifest)):
             return ""

@@ -97,8 +97,8 @@ def formerly_served(child: Body) -> Body | None:
 def is_suspended(manifest: Body) -> bool:
     """Return whether a manifest in a Store's configuration has been stripped of the fields that move messages.
 
-    This test is reliable because an active queue or exchange always has the field `bindings` there, even if it is
-    empty.
+    In that configuration, an active queue from another namespace always has the field `bindings`, and an active
+    exchange has `exchangeBindings`, even if the list is empty. A policy counts only if it also has the lowest priority.
     """
     if manifest["kind"] == "StorePolicy" and manifest["spec"].get("priority") != MIN_PRIORITY:
         return False
@@ -106,7 +106,7 @@ def is_suspended(manifest: Body) -> bool:
 
 
 def retained(manifest: Body, grant: Grant | None) -> Body:
-    """Return the form in which a previously accepted queue or exchange stays in a Store's configuration.
+    """Return the form in which a previously accepted queue, exchange or policy stays in a Store's configuration.
 
     If its namespace's `grant` still allows it, it keeps working. Otherwise it is suspended: it keeps its messages but
     moves none. It then stays suspended until its resource is accepted again.

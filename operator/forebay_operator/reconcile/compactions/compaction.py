@@ -87,7 +87,7 @@ class ObservedCompaction:
     runs: list[Run] = field(default_factory=list)
     lingering: bool = False
     waiting: set[str] = field(default_factory=set)
-    """The names of the active runs that have not started."""
+    """The names of the unfinished runs that are still waiting for their Spark driver or first executor."""
     schedule: Schedule | None = None
     until: datetime | None = None
     pod_issue: ResourceIssue | None = None
@@ -221,7 +221,10 @@ class CompactionReconciler:
         objects: RunObjects,
         depth: Depth,
     ) -> None:
-        """End and start runs as `decision` says. If a run cannot start, its scheduled time stays due."""
+        """Mark a Compaction's runs as ended, and start a new run, as `decision` specifies.
+
+        If the new run cannot start, its scheduled time is not marked as processed, so the run remains due.
+        """
         for run, state, message in decision.ends:
             ended = replace(run, state=state, message=message, ended=self._context.now())
             observed.runs = [ended if other.name == run.name else other for other in observed.runs]
@@ -288,7 +291,7 @@ class CompactionReconciler:
         return observe_run(created, (), None, self._context.now())
 
     async def _prune(self, observed: ObservedCompaction, objects: RunObjects) -> None:
-        """Delete the Jobs and SparkApplications of finished runs that are no longer needed.
+        """Delete the Jobs and SparkApplications of old runs, and of runs that the operator has decided to stop.
 
         Call this after their results are saved in the Compaction's status.
         """
@@ -300,7 +303,8 @@ class CompactionReconciler:
     async def _observe(self, key: Key) -> Outcome:
         """Check a Compaction against its cached state.
 
-        If a run has to be started or stopped, queue a full reconcile. Otherwise, only update the status.
+        If a run has to be started, skipped or stopped, queue a full reconcile. Otherwise, only update the status. While
+        the Compaction has a known problem, only stopping a run causes a reconcile.
         """
         observed = self.states.get(key)
         if observed is None or observed.spec is None:
@@ -336,7 +340,8 @@ class CompactionReconciler:
     def _spill_level(self, observed: ObservedCompaction, spec: CompactionSpec) -> int:
         """Return the size in bytes of the largest Spill backlog that the Compaction could shrink.
 
-        This size is compared with `spec.threshold`. The Spill's current memory usage is recorded in `observed.watch`.
+        Durable subscriptions do not count. This size is compared with `spec.threshold`. The Spill's current memory
+        usage is recorded in `observed.watch`.
         """
         views = self._views(observed.visible_namespace, spec.target_ref.name)
         observed.watch.observe(combined_usage(view.spill_usage for view in views))

@@ -23,7 +23,10 @@ from forebay_operator.resources.spark_run import ROLE
 
 
 async def check_storage(context: ReconcileContext, compaction: Compaction) -> list[CaSource]:
-    """Check the job's storage location and credentials, and return its private CA, if any. Raises `ReconcileError`."""
+    """Check the storage location and credentials of a Compaction's job. Raises `ReconcileError`.
+
+    Return a list with a reference to the object storage's private CA, or an empty list if it has none.
+    """
     spec = compaction.spec
     if problem := location_problem(spec):
         raise ReconcileError("Invalid", problem)

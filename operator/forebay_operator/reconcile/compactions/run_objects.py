@@ -40,7 +40,7 @@ class RunObjects:
     """
 
     def without_lost_drivers(self, now: datetime) -> "RunObjects":
-        """Return a copy in which the Spark driver pods that `is_lost` has given up are moved from `pods` to `lost`.
+        """Return a copy in which unfinished Spark driver pods on lost nodes are moved from `pods` to `lost`.
 
         A new run can then start while such a driver may still be running on its unreachable node. Use this only for a
         job that locks out its earlier runs when it starts.
@@ -95,7 +95,7 @@ class RunObjects:
         return lost_node_issue([pod for pod in pods if is_driver(pod)], now)
 
     def pending_pods(self, runs: Sequence[Run]) -> list[Body]:
-        """Return the pods of active runs that have not started."""
+        """Return the pods in the Pending phase that belong to unfinished runs."""
         active = {run.name for run in runs if not run.state.is_final}
         return [pod for pod in self.pods if pod_phase(pod) == "Pending" and run_name(pod) in active]
 

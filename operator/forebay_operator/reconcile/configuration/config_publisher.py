@@ -63,7 +63,7 @@ class ConfigPublisher:
         self._store = context.configurations
 
     def clients(self, service: Service, pods: Sequence[Body]) -> list[PodClient]:
-        """Return clients for the pods that have an IP address."""
+        """Return a gRPC client for each of a service's pods that has an IP address and has not finished."""
         names = ServiceNames.of(service)
         port, checked = service.spec.listeners.grpc.port, server_name(names.main, names.namespace)
         return [self._context.pods.client(service_key(names), pod, port, checked) for pod in pods if has_address(pod)]
@@ -82,11 +82,13 @@ class ConfigPublisher:
         *,
         is_held: bool = False,
     ) -> Publication:
-        """Save a configuration in Secrets if it has changed, and send it to every pod that has an older revision.
+        """Save a configuration in Secrets if it has changed, and send it to the reachable pods with an older revision.
 
         `is_held` is True if `composition` was derived from the saved configuration instead of the current resources, as
-        for a paused service. Raises `ConflictError` on a concurrent write. Raises `ReconcileError` if the configuration
-        is too large even after the changes to child resources were left out.
+        for a paused service. In that case, nothing is saved or sent if a pod has a newer revision than the saved one.
+
+        Raises `ConflictError` on a concurrent write. Raises `ReconcileError` if a configuration that is not held is too
+        large, and leaving out changes to child resources cannot fix that.
         """
         views = await asyncio.gather(*(client.view(brief=True) for client in clients))
         is_outdated = any(view.revision > stored.revision for view in views)
@@ -141,7 +143,10 @@ def _fit(
 def part_support(
     service: Service, stored: StoredConfig, pods: Sequence[Body], views: Collection[PodView], default_image: str
 ) -> PartSupport:
-    """Return whether a service's pods can start from a configuration stored in parts. Releases before 0.5.0 cannot."""
+    """Return whether a service's pods can start from a configuration stored in parts.
+
+    Only a Store can, and only from release 0.5.0.
+    """
     if not isinstance(service, Store):
         return PartSupport.NONE
     images = {name_of(pod): _image(pod) for pod in pods}
@@ -165,7 +170,10 @@ def _mounts_parts(pod: Body) -> bool:
 async def push_if_outdated(
     client: PodClient, view: PodView, document: ConfigDocument, parts: Sequence[Part]
 ) -> PodView:
-    """Push a configuration to a pod if its `view` shows an older revision, and return the pod's full view."""
+    """Send a configuration to a pod that is reachable and has an older revision, and return the pod's status.
+
+    `view` is the status that the pod reported before. It is returned unchanged if the pod is unreachable.
+    """
     if not view.reachable:
         return view
     if view.revision >= document.revision:

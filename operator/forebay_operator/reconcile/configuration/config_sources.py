@@ -83,7 +83,10 @@ def dependencies(service: Body, children: Sequence[Body]) -> list[Key]:
 
 
 def spill_url(composition: Composition) -> str:
-    """Return the Spill's URL, including any password, from a valid composition."""
+    """Return the Redis URL of a service's Spill, including any password, from the service's configuration.
+
+    The configuration must be valid.
+    """
     spill = next(manifest for manifest in composition.manifests if manifest["kind"] == SPILL.kind)
     if "url" in spill["spec"]:
         return str(spill["spec"]["url"])

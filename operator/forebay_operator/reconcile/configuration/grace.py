@@ -93,7 +93,11 @@ class Grace:
         self.has_caught_up = False
 
     def _wait(self, noticed: datetime | None, now: datetime) -> None:
-        """Raise `PostponedError` until the grace period is over. It begins at `noticed`, or otherwise at `now`."""
+        """Raise `PostponedError` until the grace period is over.
+
+        The first call starts the period. It counts from `noticed`, the time at which a Secret was edited, or from `now`
+        if that is None.
+        """
         self.since = self.since or noticed or now
         if self.since <= now < self.since + GRACE:  # The clock may have been set back.
             raise PostponedError((self.since + GRACE - now).total_seconds())

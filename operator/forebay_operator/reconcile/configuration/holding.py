@@ -78,9 +78,9 @@ def fitted(
 ) -> Fitted:
     """Reduce a configuration to the size limit by leaving out changes to child resources, such as queues.
 
-    The changes that add the most bytes are left out first. The result can still be too large once no child that grew is
-    left. If there is no `stored` configuration with earlier versions to fall back on, nothing is left out, because the
-    service would stop serving the data of a missing child.
+    The changes that add the most bytes are left out first. The result can still be too large after all changes that add
+    bytes have been left out. If there is no `stored` configuration with earlier versions to fall back on, nothing is
+    left out, because the service would stop serving the data of a missing child.
     """
     result = Fitted(stated, encode(stated))
     excess = result.encoding.excess

@@ -23,17 +23,20 @@ Files = Mapping[File, Secret]
 
 
 class LostLogins(NamedTuple):
-    """Describes the logins that a new configuration lacks."""
+    """A summary of the user and device login names that a Store's new configuration removes."""
 
     has_devices: bool
     fleets: list[Identity]
-    """The StoreUsers that still exist, but for which some device logins (`spec.devices`) were removed."""
+    """The StoreUsers that still exist and whose password files or CA bundles for devices have changed.
+
+    The list is empty unless a device login was removed.
+    """
 
 
 def lost_logins(stored: Composition, wanted: Composition) -> LostLogins | None:
-    """Find the login names that the `stored` configuration has and the new configuration `wanted` removes.
+    """Find the names of users and devices that the `stored` configuration has and the new one, `wanted`, lacks.
 
-    Return a summary of that loss, or None if no login is removed.
+    Return a summary of that loss, or None if no such name is removed.
     """
     before = device_files(stored)
     after = device_files(wanted)

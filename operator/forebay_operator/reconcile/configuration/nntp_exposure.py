@@ -18,7 +18,7 @@ async def without_early_exposure(
     Setting `allow` or `users` on the NNTP listener opens the port in the NetworkPolicy, because the pods then check the
     clients themselves. But a pod can reject the new spec, e.g. if a Secret is missing, and keep a listener that accepts
     articles from anyone. The existing Service and NNTP ingress rule are therefore kept until all pods have applied the
-    spec.
+    spec. They are not kept if the ports change too, because the pod is then replaced.
     """
     nntp = service.spec.listeners.nntp if isinstance(service, Outfeed) else None
     if nntp is None or not (nntp.allow or nntp.users) or all(_has_applied(view, service) for view in views):

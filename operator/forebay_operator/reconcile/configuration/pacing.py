@@ -41,9 +41,9 @@ class Division:
 
 
 def divide(sources: ConfigSources, stored: Composition, earlier: Division) -> Division:
-    """Choose which new queues and users to publish now, and which to postpone.
+    """Choose which new queues and users to send to a Store now, and which to postpone to a later reconcile.
 
-    `earlier` is the last choice that was published.
+    `earlier` is the result of this function for the configuration that was last published.
     """
     candidates = (child for child in sources.children if child["kind"] in (STORE_QUEUE.kind, STORE_USER.kind))
     new = [child for child in candidates if configured_identity(child) not in stored.entries]
@@ -70,8 +70,8 @@ def uid_of(child: Body) -> str:
 def _additional_queues(new: list[Body], sources: ConfigSources, stored: Composition) -> list[Body]:
     """Return the new queues that can safely be created in a later batch.
 
-    A new queue cannot wait if an edited or deleted resource has the same queue name or comes from the same namespace.
-    It might be taking over that resource's data or bindings.
+    A new queue cannot wait if an edited or deleted child resource, other than a user, has the same queue name or comes
+    from the same namespace. The queue might be taking over that resource's data or bindings.
     """
     if not new:
         return []

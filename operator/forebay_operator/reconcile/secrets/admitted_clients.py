@@ -47,7 +47,7 @@ class AdmittedClients:
             self._wake(key)
 
     def forget(self, key: Key) -> None:
-        """Drop a deleted service."""
+        """Discard the record of the clients that a deleted service accepted."""
         self._clients.pop(key, None)
         self._wake(key)
 

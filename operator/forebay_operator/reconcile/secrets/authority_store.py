@@ -29,7 +29,7 @@ class AuthorityStore:
     """Creates, rotates and caches the certificate authority (CA) of each namespace, and stores it in a Secret."""
 
     def __init__(self, secrets: SecretStore, namespace: str, now: Callable[[], datetime]) -> None:
-        """`namespace` is the namespace that the operator runs in."""
+        """Create the store. The CAs' Secrets are kept in `namespace`, the namespace that the operator runs in."""
         self._secrets = secrets
         self._namespace = namespace
         self._now = now
@@ -38,7 +38,10 @@ class AuthorityStore:
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
     async def of(self, namespace: str, depth: Depth) -> Authority:
-        """Return a namespace's up-to-date CA. It is always persisted before it signs anything."""
+        """Return a namespace's CA, creating or rotating it if necessary.
+
+        A new CA is always saved in its Secret before it is returned for signing.
+        """
         async with self._locks[namespace]:
             known = self._known.get(namespace)
             if known is None or depth >= Depth.VERIFY or known.advance(self._now()) is not known:

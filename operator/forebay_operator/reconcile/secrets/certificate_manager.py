@@ -43,7 +43,10 @@ class Served(NamedTuple):
     It also contains the CA bundle that the service and other Forebay components trust.
     """
     issuers: bytes
-    """The PEM bundle that applications trust: the CAs of the in-cluster and the external certificate."""
+    """The PEM bundle of CA certificates with which applications verify the service.
+
+    It covers the certificate that the service presents inside the cluster, and any certificate for external clients.
+    """
     external: bytes = b""
     """A user-provided certificate chain and key for clients outside the cluster, as PEM; empty if there is none.
 
@@ -58,7 +61,7 @@ class CertificateManager:
         self._exports = exports
         self._context = context
         self._own: dict[str, Certificates] = {}
-        """The operator's own certificate, by namespace."""
+        """The client certificates with which the operator calls services, by the services' namespace."""
 
     async def certify(self, service: Service, depth: Depth) -> bytes:
         """Issue or renew the certificates of a service and its clients.
@@ -174,7 +177,10 @@ class CertificateManager:
     async def _issue(
         self, service: Service, names: ServiceNames, authority: Authority, trusted: bytes
     ) -> dict[str, Body]:
-        """Ensure that every client has a certificate, with `trusted` as its CA bundle, and return their Secrets."""
+        """Issue or renew the certificates of a service's clients, and return their Secrets by client name.
+
+        The kubectl plugin counts as a client too. `trusted` is the CA bundle to put in each Secret.
+        """
         clients = {KUBECTL, *service.spec.clients}
         secrets = await asyncio.gather(
             *(self._ensure_client_secret(service, names, client, authority, trusted) for client in clients)

@@ -164,8 +164,9 @@ class ClientExports:
     async def _check_refused_elsewhere(self, key: Key, client: str) -> None:
         """Check that a client's Secret can be copied to another namespace without giving it unintended access.
 
-        Raises `ReconcileError` if the pods of another service may still accept the client's certificate. That is no
-        error if the service lists the client in `spec.clients`, or names it in an access rule.
+        Raises `ReconcileError` if a service in the namespace may run a release that accepts every client. It is also
+        raised if the pods of a service may still accept the client's certificate, although that service neither lists
+        the client in `spec.clients` nor names it in an access rule.
         """
         if outdated := await outdated_services(self._context, key.namespace, CHECKS_CLIENTS):
             problem = f"the Secret is withheld, because releases before {CHECKS_CLIENTS} admit every client"

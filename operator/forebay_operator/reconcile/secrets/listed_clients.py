@@ -154,6 +154,7 @@ def with_clients(service: Body, clients: Collection[str], refused: Collection[st
     """Return a service's manifest with a modified `spec.clients`.
 
     The names in `refused` are removed, and those in `clients` are appended. The list is cut off at its maximum length.
+    Before that, `@clients` in the access rules is expanded to the original names.
     """
     service = _without_clients_word(service)
     if not (clients or refused):

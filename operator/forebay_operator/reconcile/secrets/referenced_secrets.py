@@ -66,7 +66,7 @@ class ReferencedSecrets:
         return found
 
     def forget(self, service: Identity) -> None:
-        """Drop a deleted service."""
+        """Discard the recorded specs and Secret contents of a deleted service's resources."""
         self._readings.pop(service, None)
 
 

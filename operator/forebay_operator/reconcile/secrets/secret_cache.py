@@ -22,9 +22,12 @@ from forebay_operator.reconcile.secret_store import SecretStore, resource_versio
 
 Texts = Mapping[str, str]
 CHECK_BATCH = 16
-"""Number of Secret versions that a check requests at a time, so that other requests do not queue behind thousands."""
+"""Number of Secrets whose resourceVersions are requested at a time when polling for changes.
+
+The limit keeps other API requests from waiting behind thousands of these.
+"""
 LARGE_BYTES = 16 << 10
-"""Size in bytes above which a cached Secret, such as a password file, counts as large.
+"""Number of text characters above which a cached Secret, such as a password file, counts as large.
 
 A large Secret is fetched again only if its resourceVersion has changed.
 """
@@ -40,7 +43,7 @@ class Copy(NamedTuple):
 
     @property
     def is_large(self) -> bool:
-        """Whether the Secret is larger than `LARGE_BYTES`.
+        """Whether the Secret's text values have more than `LARGE_BYTES` characters in total.
 
         A large Secret is fetched again only if its resourceVersion has changed.
         """
@@ -84,9 +87,10 @@ class SecretCache:
     ) -> dict[str, Texts]:
         """Return the values of the named Secrets by `namespace/name`, leaving out Secrets that do not exist.
 
-        For an unchanged Secret, the same Python object is returned as before. At `Depth.VERIFY`, the cached versions
-        are first compared with the cluster, unless a poll has already done that. `lists` has the Secret name and key of
-        each value that is a list of device keys. Unlike other values, those need not be valid UTF-8.
+        At `Depth.VERIFY`, the Secrets that no watch covers are first checked for changes, unless a poll has already
+        done that. `lists` has the Secret name and key of each value that is a list of device keys. Unlike other values,
+        those need not be valid UTF-8. For an unchanged Secret, the same Python object is returned as before, unless the
+        Secret has such a list that is not valid UTF-8.
         """
         cached = self._cached[resource]
         if depth >= Depth.VERIFY:
@@ -169,7 +173,7 @@ class SecretCache:
         cached.expired = dict.fromkeys(names, self._now()) | cached.expired
 
     def forget(self, resource: Identity) -> None:
-        """Drop the Secrets of a deleted resource."""
+        """Remove the Secrets that a deleted resource referred to from the cache."""
         self._cached.pop(resource, None)
 
     def _may_have_appeared(self, cached: Cached, name: str) -> bool:

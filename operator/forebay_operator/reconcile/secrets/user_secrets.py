@@ -93,7 +93,7 @@ class WrittenSecret:
     A change in them causes a rewrite. An empty tuple forces one.
     """
     password: str = field(default="", repr=False)
-    """The generated password in the Secret, or an empty string if there is none."""
+    """The generated password in the Secret. It is empty if there is none, or if the Secret has not been read."""
     seen: Seen | None = None
     is_deferred: bool = False
     """Whether the Secret is outdated, but its write was deferred to a later reconcile."""
@@ -129,7 +129,7 @@ class UserSecrets:
     written: dict[str, WrittenSecret]
     """The cached state of each user's Secret, by the user's UID.
 
-    It is kept between reconciles, so that only the periodic full reconcile has to read the Secrets again.
+    It is kept between reconciles, so that not every reconcile has to read the Secrets again.
     """
     depth: Depth
     issues: dict[Identity, ResourceIssue] = field(default_factory=dict)
@@ -141,9 +141,9 @@ class UserSecrets:
     _outdated_lock: asyncio.Lock = field(default_factory=asyncio.Lock, init=False)
 
     async def provide(self, sources: ConfigSources, paused: Collection[Identity]) -> ConfigSources:
-        """Write the connection Secret of each StoreUser, and return the inputs for the Store's configuration.
+        """Update the StoreUsers' connection Secrets, and return the inputs for the Store's configuration.
 
-        The result is `sources` with each user's credentials filled in.
+        The result is `sources` with the users' credentials filled in. Users that are `paused` are left unchanged.
         """
         # An unfinished verification continues, or it might never reach the last users.
         if self.depth >= Depth.VERIFY and not any(item.is_unverified for item in self.written.values()):
@@ -183,7 +183,7 @@ class UserSecrets:
     async def _provide_all(
         self, users: Sequence[Body], secrets: SecretValues
     ) -> list[tuple[Body, Provided | BaseException]]:
-        """Write each StoreUser's Secret, and return each user with its filled-in credentials or its error.
+        """Update the StoreUsers' Secrets, and return each user with its filled-in credentials or its error.
 
         The users are processed concurrently, because a busy API server is slow to answer each request.
         """
@@ -218,9 +218,10 @@ class UserSecrets:
         return written.parsed[1]
 
     def _unchanged(self, body: Body, secrets: SecretValues) -> Provided | None:
-        """Return the cached manifest of a StoreUser with its credentials filled in.
+        """Return the cached manifest of a StoreUser with its credentials filled in, or None if it must be rebuilt.
 
-        Return None if there is none, or if the user, its Secrets or the Store have changed since it was built.
+        It must be rebuilt if the user, its Secrets or the Store have changed, if the user's Secret is due for a check,
+        or if the Store is paused or blocked by an error.
         """
         written = self.written.get(body["metadata"]["uid"])
         if written is None or written.is_unverified or self.trusted is None:
@@ -281,8 +282,9 @@ class UserSecrets:
     ) -> Body:
         """Return the `secondPasswordFrom` field for a user's manifest in the Store's configuration.
 
-        If the second password is missing, or is too long to be copied from another namespace, the problem is recorded
-        and an empty dict is returned. The user can then log in only with its first password.
+        The result is empty if the user does not set that field. It is also empty, and the problem is recorded, if the
+        second password is missing or is too long to be copied from another namespace. The user's first password remains
+        valid.
         """
         if user.spec.second_password_from is None:
             return {}
@@ -302,7 +304,7 @@ class UserSecrets:
         return {SECOND: {"secretRef": {"name": configured_name, "key": SECOND}}}
 
     async def _ensure(self, user: StoreUser, password: str) -> str:
-        """Write a StoreUser's Secret if it is outdated.
+        """Write a StoreUser's Secret if it is outdated, unless the write has to wait for a later reconcile.
 
         Return the password that the operator generated for the user, or an empty string if none is known.
         """
@@ -325,9 +327,9 @@ class UserSecrets:
         return written.password
 
     def _should_write_now(self, user: StoreUser, written: WrittenSecret, *, is_retry: bool) -> bool:
-        """Return whether to write a user's Secret in this reconcile, or leave it for a later one.
+        """Return whether a user's Secret should be checked and written in this reconcile.
 
-        Each reconcile makes only a limited number of writes, and this call counts toward that limit.
+        Each reconcile makes only a limited number of writes. If a write is due, this call counts toward that limit.
         """
         if is_retry and written.is_unverified:
             # Verifications have their own limit, so that no new or changed user waits for them.

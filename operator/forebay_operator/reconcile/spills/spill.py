@@ -112,7 +112,11 @@ class SpillReconciler:
         await self._check_url(spill, depth)
 
     async def _users(self, kind: Kind, key: Key, observed: ObservedSpill) -> list[Body]:
-        """List the services of one kind in the Spill's namespace, as the possible users of the Spill."""
+        """List the services of one kind in the Spill's namespace, as the possible users of the Spill.
+
+        If the operator may not list that kind, the result is empty. For Outfeeds, and for a kind that the Spill has
+        recorded as a user, `ForbiddenError` is raised instead.
+        """
         try:
             return await self._context.kube.list_all(kind, key.namespace)
         except ForbiddenError:
@@ -157,7 +161,7 @@ class SpillReconciler:
             raise MissingError("SecretMissing", problem)
 
     async def _observe(self, key: Key) -> Outcome:
-        """Update the status from the latest pod views."""
+        """Update a Spill's status from the latest reports of the service pods that use it."""
         observed = self.states.get(key)
         if observed is not None:
             if observed.switch:  # No watch reports the progress of the services to their Spill.

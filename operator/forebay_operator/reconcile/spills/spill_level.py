@@ -2,9 +2,10 @@
 
 Only data that the job could compress or drop counts:
 
-- Uncompressed entries count, unless the last run left them as they were and no entries have been added since.
-- An Outfeed's whole backlog counts while it exceeds the Compaction's age or size limit. Otherwise, a compressed backlog
-  would never reach the threshold again, and no run would enforce the limits.
+- Uncompressed entries count, unless the last run left them as they were and too little data has been added since.
+  Durable subscriptions are left out, because `SpillWatch` checks them separately.
+- An Outfeed peer's whole backlog counts while it exceeds the Compaction's age or size limit. Otherwise, a compressed
+  backlog would never reach the threshold again, and no run would enforce the limits.
 - A service that cannot read compressed entries reports nothing to compress. Its backlog counts only when it exceeds a
   limit.
 """
@@ -28,7 +29,7 @@ Entries that are currently being sent are not included, because the job skips th
 def reducible_bytes(views: Sequence["PodView"], limits: SpillLimits | None, *, has_new_entries: bool = True) -> int:
     """Return the size in bytes of the largest backlog in a Spill that a Compaction could shrink.
 
-    `views` are the statuses of the pods that use the Spill.
+    Durable subscriptions do not count. `views` are the statuses of the pods that use the Spill.
     """
     return max((size for view in views for size in _sizes(view, limits, has_new_entries)), default=0)
 
@@ -46,8 +47,8 @@ def _sizes(view: "PodView", limits: SpillLimits | None, has_new_entries: bool) -
 def _is_too_large(peer: pb.PeerStatus, limits: SpillLimits) -> bool:
     """Return whether a peer's backlog exceeds the Compaction's size limit.
 
-    The articles that the peer has asked to get later, and the remaining queued articles, are each compared with the
-    limit on their own. The Spark job does the same.
+    The articles that the peer has asked to get later, and the other queued articles, are each compared with the limit
+    on their own. The Spark job does the same. Articles that are counted in `resend_bytes` are left out.
     """
     backlog = peer.backlog
     others = backlog.bytes - backlog.deferred_bytes - backlog.resend_bytes

@@ -27,7 +27,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class SpillPurger:
-    """Creates and tracks purge Jobs."""
+    """Creates and tracks the Kubernetes Jobs that delete the Redis keys of deleted services from a Spill."""
 
     def __init__(self, context: ReconcileContext) -> None:
         self._context = context

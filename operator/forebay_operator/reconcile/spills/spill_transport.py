@@ -25,7 +25,7 @@ from forebay_operator.valkey_secret import URL, Transport
 SERVER_ANNOTATION = "forebay.dev/spill"
 """The annotation on a service's pods that contains the `server_digest` of the Spill URL with which they start."""
 SETTLING_TIME = timedelta(seconds=10)
-"""Time to wait after a Spill's Valkey restarts, so that services can reconnect or report a failure."""
+"""Time to wait after a Spill's Valkey restarts for a TLS switch, so that services can reconnect or report a failure."""
 
 
 class TransportStep(NamedTuple):
