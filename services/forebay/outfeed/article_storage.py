@@ -39,7 +39,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 HISTORY = "history"
 RELEASE_BATCH = 500
-"""Number of article bodies to dereference in the message store before yielding to the loop."""
+"""Number of article body references to release in the message store before yielding to the event loop."""
 
 
 @dataclass(frozen=True)
@@ -101,7 +101,7 @@ class ArticleStorage:
     def fault(self) -> DiskFault:
         """The record of the first disk error in the message store, the feed log or the duplicate history.
 
-        After such an error, none of the three is written any more.
+        After such an error, the message store and the feed log write nothing more, and the service stops.
         """
         return self.store.fault
 
@@ -160,7 +160,8 @@ class ArticleStorage:
     async def reclaim(self) -> None:
         """Start garbage collection of the stored article bodies if the store is idle or disk space is low.
 
-        Also adjust the amount of disk space that is set aside for use on a full disk.
+        Collection starts only if there is enough garbage. This also adjusts the amount of disk space that is set aside
+        for use on a full disk.
         """
         with suppress(OSError):  # a failing disk is reported by the next write
             await finished(asyncio.to_thread(self.reclaimer.reclaim))

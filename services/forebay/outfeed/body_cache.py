@@ -9,7 +9,10 @@ from forebay.outfeed.sending.feed import Bodies, OnLoaded
 from forebay.outfeed.token import Token
 
 RECENT_BYTES = 4 << 20
-"""Size of the cache of recent articles. Peers that keep up with the feed cause no disk reads."""
+"""Maximum size in bytes of the in-memory cache of recent article bodies.
+
+Peers that keep up with the feed are served from this cache, and cause no disk reads.
+"""
 
 
 class BodyCache:

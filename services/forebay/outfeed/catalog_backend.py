@@ -52,9 +52,11 @@ class PeerConfiguration:
         self.desired = DesiredState(outfeed.metadata.uid, children, retention, document.from_kubernetes, _client_key)
 
     def options(self, entry: CatalogEntry, running: PeerOptions | None) -> PeerOptions | None:
-        """Return the options with which to run a configured peer, given those with which it is running now.
+        """Return the options with which to run a configured peer, or None if it cannot run.
 
-        If its Peerfeed has become invalid, the peer keeps its current options.
+        `running` has the options with which the peer is running now, if any. If its Peerfeed is invalid, a peer that is
+        running with valid options keeps them. Any other such peer gets options that mark it as misconfigured, if they
+        can be built.
         """
         if entry.name in self._valid:
             return self._valid[entry.name]
@@ -74,7 +76,7 @@ class PeerBackend(LifecycleBackend):
     configuration: PeerConfiguration
 
     async def stored(self) -> Mapping[str, Settings]:
-        """Return the storage ID of each peer that has data in the feed log.
+        """Return the storage ID of each peer that is registered in the feed log, even if it has no articles.
 
         Each ID maps to empty settings, because the log does not record a peer's settings.
         """

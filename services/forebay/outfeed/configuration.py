@@ -28,7 +28,7 @@ class Selection(BaseSelection[Outfeed]):
     """The parts of a configuration document that apply to one Outfeed, such as its Spill and its peers."""
 
     durability: Durability | None = None
-    """Durability of the Spill; None without a valid Spill."""
+    """The Spill resource's setting for when a write to Redis counts as complete, or None without a valid Spill."""
     url: str = field(default="", repr=False)
     """Redis URL; empty if it cannot be resolved."""
     peers: list[PeerOptions] = field(default_factory=list)
@@ -39,7 +39,7 @@ class Selection(BaseSelection[Outfeed]):
     """
 
     def is_child(self, result: ResourceResult) -> bool:
-        """Return whether a configuration result is about one of this outfeed's Peerfeed resources."""
+        """Return whether a configuration result is about one of this outfeed's valid Peerfeed resources."""
         return any(peer.uid == result.uid for peer in self.peers)
 
     def not_running(self, kind: str) -> list[ResourceResult]:

@@ -5,9 +5,10 @@ from forebay.msgstore import StoreSettings
 RESERVE = StoreSettings().reserve
 """Free disk space in bytes that new articles may not use."""
 REFUSAL_SECONDS = 60.0
-"""Seconds to keep reporting the disk as full after a batch of articles did not fit.
+"""Seconds after a refused batch of articles before a successful write can clear the disk-full status.
 
-Storing a smaller batch does not end the report early.
+The delay keeps a smaller batch from clearing the status while the refused one would still not fit. It does not apply if
+the disk appeared to have room for the refused batch. Enough free space clears the status at any time.
 """
 MIN_HEADROOM, MAX_HEADROOM = 64 << 20, 2 << 30
 SETTLE_POLLS = 2
@@ -39,7 +40,7 @@ class DiskFullTracker:
         self._needed = RESERVE + size if free < RESERVE + size else None
 
     def stored(self) -> None:
-        """Record that a batch was stored."""
+        """Record that a batch of articles was written to disk successfully, so the disk may no longer be full."""
         self._stored_since = True
 
     def is_full(self, free: int, now: float) -> bool:
@@ -88,8 +89,8 @@ class DropPacer:
     def poll(self, free: int, live: int, garbage: int) -> int:
         """Return how many bytes of stored articles to drop now, so that the disk does not fill up.
 
-        `free` is the free disk space. `live` is the size of the data still in use in the message store, and `garbage`
-        is the size of its unused data.
+        `free` is the free disk space. `live` is the size of the stored articles that could be dropped, and `garbage` is
+        the size of the unused data in the message store. The result is 0 while space is still being freed.
         """
         is_reclaiming, self._garbage = garbage < self._garbage, garbage
         self._wait = max(0, self._wait - 1)

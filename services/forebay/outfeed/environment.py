@@ -15,7 +15,10 @@ class OutfeedEnvironment:
     """Settings that come from the hosting process, not from the configuration."""
 
     managed_url: "ManagedUrl | None"
-    """Returns the URL of a managed Spill's server; None if this process cannot run one."""
+    """Function that returns the URL of the Redis server that Forebay itself runs for a Spill resource.
+
+    None if this process cannot run such a server.
+    """
     target_host: Callable[[Outfeed], str]
     """Returns the host at which another Outfeed can be reached."""
     nntp_address: str = "127.0.0.1"

@@ -42,7 +42,7 @@ YIELD_BYTES = 1 << 20
 MAX_INTAKE_BYTES = 64 << 20
 """Maximum total size of the articles being processed at once."""
 MAX_UNKNOWN_PEERS = 20
-"""Number of unknown peer names to remember for the status."""
+"""Maximum number of nonexistent peer names, given as recipients of articles, to keep for the status report."""
 
 Recipients = Mapping[int, Sequence[str]]
 """The explicit recipients of a batch of articles: a list of peer names for each article's index."""
@@ -61,7 +61,7 @@ class Batch:
     recipients: Recipients
     articles: list[Article] = field(default_factory=list)
     peers: list[int] = field(default_factory=list)
-    """Bitmap of subscribed peers, for each article."""
+    """For each item of `articles`, a bitmap of the peers that are to receive that article."""
     verdicts: list[IntakeResult] = field(default_factory=list)
     """The result for each incoming article, such as accepted or duplicate.
 
@@ -122,13 +122,16 @@ class Masterfeed:
         """The reason why all incoming articles are being refused, or "" while articles are accepted."""
         self.counts = IntakeCounts()
         self.unknown_peers: set[str] = set()
-        """Unknown peer names to which articles have been addressed since the last configuration change."""
+        """Unknown peer names to which articles have been addressed since the last configuration change.
+
+        At most `MAX_UNKNOWN_PEERS` are kept.
+        """
         self.fan_out = FanOutPosition(storage.feedlog.head)
         self._storage = storage
         self._clock = clock
         self._pending: dict[bytes, Batch] = {}
         self._writing: dict[asyncio.Future[bool], float] = {}
-        """`Batch.done` and the start time of each batch in progress, oldest first."""
+        """The start time of each batch of articles in progress, keyed by its `Batch.done` future, oldest first."""
         self._disk = DiskFullTracker()
         self._judging = asyncio.Lock()
         self._peer_numbers: Mapping[str, int] = {}
@@ -144,7 +147,10 @@ class Masterfeed:
         self.unknown_peers.clear()
 
     def poll(self) -> None:
-        """Log a summary of the warnings that were suppressed by rate limiting. Call this periodically."""
+        """Log a summary of the rate-limited warnings about rejected, refused and misaddressed articles.
+
+        Call this periodically.
+        """
         self._rejections.poll()
         self._refusals.poll()
         self._misaddressed.poll()
@@ -333,7 +339,11 @@ class Masterfeed:
         return _ACCEPTED
 
     def _history_verdict(self, article: Article, now: int) -> IntakeResult | None:
-        """Return a verdict if the article is a duplicate, or its date is outside the history window."""
+        """Check an article against the history of message IDs. Return None if it passes, and otherwise the result.
+
+        The result says that the article is a duplicate, or that it is rejected for its date. The date is checked only
+        if `reject_old` is set.
+        """
         history = self._storage.history
         if history.seen(article.key):
             return _DUPLICATE

@@ -25,8 +25,9 @@ def misconfigured_options(
 ) -> PeerOptions | None:
     """Return options for a peer whose Peerfeed resource is invalid, so that it queues but does not send.
 
-    The options come from the first usable version of the Peerfeed's spec. If there is none, the peer receives no
-    articles. Return None if the peer never belonged to this Outfeed.
+    The options come from the first of these that is usable: `spec`, the spec in the catalog `entry`, or only the
+    article selection fields of `spec`. If none is, the peer receives no articles. Return None if `spec` does not name
+    this Outfeed and `entry` has no spec.
     """
     ours = parent_name(spec, outfeed.identity) == outfeed.metadata.name
     if not ours and entry.spec is None:

@@ -23,7 +23,7 @@ from forebay.spill import Change, Spill, SpillError, StateEvent
 log = structlog.stdlib.get_logger(__name__)
 
 DETACH_GRACE = 1.0
-"""Seconds that a peer which was removed from the configuration has to answer the articles in flight."""
+"""Seconds to wait for replies to the articles in flight when a peer is removed from the configuration."""
 MIN_DROPPED_AGE_MS = 2000
 """Minimum age in milliseconds of an article that may be dropped to free disk space.
 
@@ -57,9 +57,10 @@ class PeerManager:
         """The most recent name of each peer that this process has run, by the ID of its stored articles."""
         self._pacer = DropPacer()
         self._cutoff = 0
-        """The feed log sequence number up to which articles have been dropped to free disk space.
+        """The feed log sequence number below which articles have been dropped to free disk space.
 
-        The next search for articles to drop starts here, because any older ones that remain could not be dropped.
+        The next search for articles to drop starts here, because any older ones that remain could not be dropped. It is
+        reset to 0 when a peer starts.
         """
         self._purge_needed = False
         self._purge: asyncio.Task[None] | None = None
@@ -82,13 +83,14 @@ class PeerManager:
 
     @property
     def checkpoints(self) -> Mapping[int, int]:
-        """Feed log checkpoints, by peer number."""
+        """For each peer number, the feed log sequence number up to which its articles are finished or in Redis."""
         return {peer.number: peer.feed.checkpoint for peer in self._peers.values()}
 
     async def apply(self, wanted: Sequence[PeerOptions]) -> dict[str, FieldViolation]:
-        """Run exactly these peers, and return the configuration errors by peer name.
+        """Run these peers and stop all others, keeping the articles of the stopped peers.
 
-        All other peers are stopped, but their articles are kept.
+        Return the errors, by peer name, of the peers that could not be registered in the feed log. Those peers do not
+        run.
         """
         feedlog = self._storage.feedlog
         violations = await self._register(wanted)
@@ -176,7 +178,10 @@ class PeerManager:
         self._masterfeed.peerfeeds = {peer.number: peer.feed for peer in self._peers.values()}
 
     async def poll(self) -> None:
-        """Poll all peers. Call once per second."""
+        """Run the periodic checks of every peer. Call this once per second.
+
+        If Redis is available, also start deleting any streams that removed peers have left there.
+        """
         for peer in self._peers.values():
             peer.poll()
         if self._purge_needed and self._spill.available and (self._purge is None or self._purge.done()):
@@ -209,7 +214,10 @@ class PeerManager:
         await storage.reclaim()
 
     async def _next_cutoff(self, size: int) -> int:
-        """Return the sequence number before which all articles must be dropped to free `size` more bytes."""
+        """Return the sequence number before which all articles must be dropped to free `size` more bytes.
+
+        Articles newer than `MIN_DROPPED_AGE_MS` are spared, so less may be freed.
+        """
         feedlog, fan_out_head = self._storage.feedlog, self._masterfeed.fan_out.head
         latest = self._shared.now() - MIN_DROPPED_AGE_MS
         firsts = (next(feedlog.owed(peer.number, self._cutoff), fan_out_head) for peer in self._peers.values())

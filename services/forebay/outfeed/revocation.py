@@ -15,11 +15,14 @@ from forebay.util.networks import parse_network
 def restricted_access(
     access: ListenerAccess, wanted: NntpListener, passwords: Mapping[str, Secret]
 ) -> ListenerAccess | None:
-    """Return `access` restricted as the listener spec `wanted` asks, when some of its Secrets are unusable.
+    """Apply the restrictions of the listener spec `wanted` to the rules `access`, and return the new rules.
 
-    `passwords` has the passwords that could be read. A user whose new password is missing keeps the old one. If
-    `wanted` drops the network list, the login or TLS altogether, the old requirement stays. Return None if `wanted`
-    requires a login or TLS that cannot be enforced.
+    This is for a spec that cannot be fully applied, because some of its Secrets are unusable. `passwords` has the
+    passwords that could be read. A user whose new password is missing keeps the old one. If `wanted` drops the network
+    list, the login or TLS altogether, the old requirement stays.
+
+    Return None if `wanted` requires a login or TLS and `access` does not, or if no password is known for any of its
+    users.
     """
     known = {**access.passwords, **passwords}
     kept = {user.username: known[user.username] for user in wanted.users or () if user.username in known}

@@ -331,7 +331,7 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
         return f"the backlogs of {Count(len(errors), 'peer')} fail; {errors[0]}" if errors else ""
 
     def warnings(self) -> Sequence[Degradation]:
-        """Report the peers that are behind, and the warnings about the Spill."""
+        """Return warnings about peers whose articles have waited too long, and about the Spill (the Redis backlog)."""
         peers = self._components.peers if self._components else ()
         behind = [found for peer in peers for found in peer_warnings(peer, self._clock.wall())]
         return [*behind, *super().warnings()]

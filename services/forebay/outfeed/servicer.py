@@ -41,7 +41,7 @@ T = TypeVar("T")
 Context = grpc.aio.ServicerContext[Any, Any]
 
 MAX_CONCURRENT_BATCHES = 8
-"""Batches of one Offer stream that may be processed while the next is read."""
+"""Maximum number of article batches from one Offer gRPC stream that are processed at the same time."""
 RETRY_SECONDS = 5.0
 MIN_INTERVAL, MAX_INTERVAL = 0.1, 3600.0
 DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 100, 1000
@@ -62,7 +62,7 @@ class OutfeedServicer(OutfeedServiceServicer):
 
     def __init__(self, clock: Clock) -> None:
         self.masterfeed: Masterfeed | None = None
-        """The masterfeed, or None until the service is configured."""
+        """The article intake, which stores offered articles and routes them to peers. None until configured."""
         self.peers: PeerManager | None = None
         self.components: OutfeedComponents | None = None
         self._clock = clock
@@ -75,7 +75,7 @@ class OutfeedServicer(OutfeedServiceServicer):
     async def Offer(
         self, requests: AsyncIterator[pb.OfferRequest], context: Context
     ) -> AsyncIterator[pb.OfferResponse]:
-        """Accept articles and stream their verdicts."""
+        """Receive a stream of article batches, and stream back the result for each article, such as accepted."""
         offers = _OfferPipeline(_configured(self.masterfeed))
         reading = asyncio.ensure_future(offers.read(requests))
         reading.add_done_callback(offers.end)
@@ -247,7 +247,10 @@ class _OfferPipeline:
         self._work.put_nowait(None)
 
     async def results(self) -> AsyncIterator[tuple[int, list[IntakeResult]]]:
-        """Yield each batch's first article number and its verdicts. Raises `ResourceExhaustedError`."""
+        """Yield, for each batch in order, the index of its first article in the stream and the articles' results.
+
+        Raises `ResourceExhaustedError` if no articles can be accepted right now.
+        """
         while (item := await self._work.get()) is not None:
             first, task = item
             try:
@@ -299,8 +302,8 @@ def explanation(
 ) -> pb.ExplainResponse:
     """Build the response to an Explain call, without storing the article.
 
-    It says whether the article would be accepted, and for each peer whether it would receive the article, or which rule
-    prevents that.
+    It says whether the article would be accepted. Unless the article would be rejected, it also says for each peer
+    whether it would receive the article, or which rule prevents that.
     """
     article, result = masterfeed.evaluate(content, wire=wire)
     response = pb.ExplainResponse(

@@ -1,6 +1,6 @@
-"""Sends a TCP acknowledgement immediately, instead of letting the kernel delay it by up to 40 ms.
+"""Sends a TCP acknowledgement immediately, instead of letting the kernel delay it by about 40 ms.
 
-The INN news server uses Nagle's algorithm, so it sends no more data until it gets the acknowledgement.
+The INN news server uses Nagle's algorithm, so it holds back a short reply until its earlier data is acknowledged.
 """
 
 import asyncio

@@ -37,7 +37,8 @@ def _invalid(problem: str) -> InvalidArgumentError:
 async def withdraw(components: OutfeedComponents, message_ids: Sequence[str]) -> list[pb.Withdrawal]:
     """Cancel the delivery of these articles to all peers, and return the result for each message ID.
 
-    The cancellation survives a crash only after this module's function `record` has saved it.
+    The cancellation survives a crash only once the feed log has been flushed. Call this module's function `record` to
+    ensure that.
     """
     await components.masterfeed.written()
     await components.storage.finder.catch_up(components.masterfeed.fan_out.head)

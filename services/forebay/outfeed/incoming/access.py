@@ -23,7 +23,7 @@ def feeder_address(host: str) -> str:
 
 @dataclass(frozen=True)
 class ListenerAccess:
-    """The conditions that a feeder must meet. By default there are none."""
+    """The access rules of the NNTP listener: allowed networks, passwords and TLS. The default allows anyone."""
 
     networks: tuple[IPv4Network | IPv6Network, ...] = ()
     """Networks that may connect; empty allows all."""
@@ -68,7 +68,10 @@ class FeederSession:
         """
         self._on_login = on_login
         self.denial = b""
-        """The error reply to feeding commands while TLS or a login is still required, and otherwise empty."""
+        """The NNTP error reply for commands that offer articles, if the client must first start TLS or log in.
+
+        It is empty once the client may send articles.
+        """
         self._on_failure = on_failure
         self._secure = access.implicit_tls
         self._user = ""

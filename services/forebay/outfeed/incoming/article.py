@@ -74,7 +74,10 @@ Each line can match only one alternative of the expression, so even a failed mat
 """
 _CONTROL_GROUPS = {verb: b"control." + verb for verb in (b"cancel", b"checkgroups", b"newgroup", b"rmgroup")}
 CONTROL_GROUPS = (b"control", *_CONTROL_GROUPS.values())
-"""The groups in which INN files control messages by default."""
+"""The pseudo-newsgroups, such as `control.cancel`, in which the INN news server stores control messages.
+
+These are INN's defaults.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -163,7 +166,10 @@ def message_id_problem(message_id: bytes) -> str:
 
 
 def _parse_unusual(stored: bytes, limits: ArticleLimits) -> Article:
-    """Parse any header block, or raise an `ArticleError` that names its fault."""
+    """Parse an article that the fast path for common headers could not accept.
+
+    Raises an `ArticleError` that says what is wrong if the article is invalid.
+    """
     block = _header_block(stored, limits)
     if invalid := _INVALID_LINE.search(block):
         _refuse_line(block[invalid.end() :].partition(b"\r\n")[0])

@@ -28,7 +28,7 @@ class FeederStats:
     """Number of connections refused for exceeding the limit per feeder."""
     received_bytes: int = 0
     answers: Counter[bytes] = field(default_factory=Counter)
-    """Number of replies sent to this server, by NNTP reply code."""
+    """Number of replies sent to this server, by NNTP reply code. The initial 200 greeting is not counted."""
 
     @property
     def outcomes(self) -> dict[str, int]:
@@ -62,7 +62,7 @@ class FeederTable:
     def leave(self, stats: FeederStats) -> None:
         """Record that one of a sending server's connections has closed.
 
-        After the last one, keep the server's statistics only if it offered articles or was refused a connection.
+        After the last one, keep the server's statistics only if they count an article outcome or a refused connection.
         """
         stats.connections -= 1
         if stats.connections:
@@ -93,7 +93,7 @@ class RejectedIds:
             self._expiries.popitem(last=False)
 
     def refuses(self, message_id: bytes, feeder: str, now: float) -> bool:
-        """Return whether the feeder should not send the article."""
+        """Return whether this message ID was recently rejected when the same sending server (`feeder`) sent it."""
         return self._expiries.get((message_id, feeder), now) > now
 
     def clear(self) -> None:

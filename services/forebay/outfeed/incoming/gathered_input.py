@@ -5,7 +5,7 @@ import re
 from forebay.outfeed.incoming.wire_form import TERMINATOR
 
 GATHER_BYTES = 128 << 10
-"""Bytes of buffered input at which its commands are run without waiting for more input."""
+"""Size in bytes at which the buffered NNTP commands are run at once, without waiting for more input."""
 
 _CHECK = b"CHECK <"
 _CHECKS = re.compile(rb"(?:CHECK <.*+\n)+")

@@ -6,10 +6,11 @@ from hashlib import md5
 
 @dataclass(frozen=True, slots=True)
 class HashShare:
-    """A share of a feed: articles for which `hash % modulus + 1` is from `first` to `last`, inclusive.
+    """The part of a news feed that one peer receives, selected by a hash of each article's message ID.
 
-    The hash is 32 bits of the message ID's MD5, starting `offset` bytes above the lowest. This matches INN's Q flag and
-    Diablo's hashfeed.
+    An article belongs to it if `hash % modulus + 1` is from `first` to `last`, inclusive. Unless `sums` is set, the
+    hash is the four bytes of the message ID's MD5 digest that precede its last `offset` bytes. This matches INN's Q
+    flag and Diablo's hashfeed.
     """
 
     first: int

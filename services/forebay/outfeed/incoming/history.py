@@ -48,7 +48,7 @@ class DayFilter:
         return 1 << (day // self._days_per_span) % _SPANS
 
     def fit(self, keys_per_day: int) -> None:
-        """Enlarge the filter until it is big enough for `keys_per_day` message IDs per day.
+        """Enlarge the filter for `keys_per_day` message IDs per day, up to a maximum size.
 
         The filter grows by appending a copy of itself. That can cause more false positives, but no false negatives.
         """
@@ -74,9 +74,9 @@ class History:
     def __init__(self, directory: Path, remember: timedelta) -> None:
         """Create an empty history. Use `open` instead, which loads the files."""
         self.dirty = not (directory / _CLEAN).exists()
-        """Whether the previous process exited without closing the history of message IDs.
+        """Whether message IDs may be missing from the history, so that `rebuild` must be called.
 
-        Recent IDs may then be missing, so `rebuild` must be called.
+        That is so if the history is new, was not closed cleanly, or has a corrupt file.
         """
         self.damaged: list[str] = []
         """Names of corrupt files that were renamed and skipped."""
@@ -146,7 +146,10 @@ class History:
         self._unsynced.add(table)
 
     def rebuild(self, arrivals: Iterable[tuple[bytes, int]]) -> None:
-        """Add the missing keys from (key, arrival) pairs. Raises `HistoryFullError`."""
+        """Add the message ID hashes that the history lacks, for example after a crash, and clear `dirty`.
+
+        `arrivals` has (hash, arrival time) pairs. Raises `HistoryFullError`.
+        """
         for key, arrival in arrivals:
             if not self.seen(key):
                 self.add_batch([key], arrival)
@@ -203,7 +206,11 @@ class History:
         _sync_directory(self._directory)
 
     def close(self) -> None:
-        """Flush, write the clean marker and close the files. Raises `OSError`."""
+        """Sync the history to disk and close its files. Raises `OSError`.
+
+        Unless message IDs may be missing (`dirty`), also create the file that tells the next start that the history was
+        closed cleanly.
+        """
         self.flush()
         if not self.dirty:
             (self._directory / _CLEAN).touch()

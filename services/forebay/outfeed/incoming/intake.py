@@ -37,7 +37,10 @@ class IntakeResult(NamedTuple):
     reason: str = ""
     """Reason for a rejection, in one line of printable ASCII."""
     message_id: bytes = b""
-    """The article's message ID, or empty if it is unknown."""
+    """The message ID of a rejected article, or empty if it is unknown.
+
+    For other verdicts, only `Masterfeed.evaluate` fills it in.
+    """
 
 
 class Intake(Protocol):

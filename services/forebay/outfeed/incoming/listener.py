@@ -49,7 +49,7 @@ GATHER_SECONDS = 0.002
 The actual wait can be shorter, because the event loop's timers can fire a millisecond early.
 """
 CLOSE_SECONDS = 10.0
-"""Time that a feeder has to read the last replies of a closing connection."""
+"""Seconds that a sending server has to read the last replies on a closing connection before it is aborted."""
 TLS_SHUTDOWN_SECONDS = 5.0
 """Time that a feeder has to confirm the end of a TLS session."""
 DEGRADATIONS = {TOO_MANY_CONNECTIONS: "FeedersRefused", "MEMORY_EXHAUSTED": "FeedersRefused"}
@@ -67,11 +67,11 @@ class ListenerSettings:
     max_article_bytes: int = 1_000_000
     """Maximum size in wire form. Larger articles are rejected without being buffered."""
     connections: int = 200
-    """Maximum number of open connections. Further ones are greeted with 400."""
+    """Maximum number of open connections. Further connections get the NNTP reply 400 and are closed."""
     connections_per_feeder: int = 100
     """Maximum number of open connections of one user or, before or without a login, one IP address."""
     idle_seconds: float = 600.0
-    """Time without a command after which a connection is closed with 400."""
+    """Seconds without a command after which the listener sends the NNTP reply 400 and closes the connection."""
     login_seconds: float = 30.0
     """Time allowed for the TLS handshake and the login."""
     access: ListenerAccess = field(default_factory=ListenerAccess)
@@ -95,7 +95,7 @@ class ListenerCounts:
     """Articles cut short by a disconnect."""
     bytes_read: int = 0
     answers: Counter[bytes] = field(default_factory=Counter)
-    """Number of replies that the listener has sent, by NNTP reply code."""
+    """Number of replies that the listener has sent, by NNTP reply code. The initial 200 greeting is not counted."""
     feeders: FeederTable = field(default_factory=FeederTable)
 
 
@@ -274,7 +274,10 @@ class FeederConnection(asyncio.Protocol):
             min(holders, key=attrgetter("_active")).abandon_article()
 
     def abandon_article(self) -> None:
-        """Free the incomplete article and close with 400, so that the feeder offers it again."""
+        """Discard the partly received article to free memory, and close the connection with the NNTP reply 400.
+
+        That reply tells the sending server to offer the article again later.
+        """
         remedy = "lower spec.listeners.nntp.maxConnections or spec.articles.maxSize"
         reason = f"incoming articles take over {MAX_BUFFERED_BYTES >> 20} MiB of memory: {remedy}"
         self._context.refusals.record("MEMORY_EXHAUSTED", reason, self._peer[0])
@@ -478,7 +481,7 @@ class FeederConnection(asyncio.Protocol):
 
 
 class Listener:
-    """An NNTP server that accepts feeders until it is drained."""
+    """The NNTP server that accepts connections from news servers that send articles. Stop it with `drain`."""
 
     def __init__(self, intake: Intake, settings: ListenerSettings) -> None:
         self.port = settings.port
@@ -511,7 +514,7 @@ class Listener:
 
     @property
     def refusal(self) -> str:
-        """Why a connection was recently refused at a limit; empty if none was."""
+        """Messages that explain why connections were recently refused at a limit, or "" if none was refused."""
         return "; ".join(found.message for found in self._context.refusals.degradations())
 
     async def start(self) -> None:
@@ -554,7 +557,7 @@ class Listener:
             feeder.apply(settings)
 
     def poll(self) -> None:
-        """Log a summary of the warnings that were suppressed by rate limiting. Call this periodically."""
+        """Log a summary of the "feeder denied" warnings that rate limiting has suppressed. Call this periodically."""
         self._context.denials.poll()
 
     async def drain(self, reason: str) -> None:

@@ -46,7 +46,10 @@ class CommandReader:
         self.max_article_bytes = max_article_bytes
         self._rest = b""
         self._rest_at = 0
-        """Offset of the unparsed input in `_rest`. It avoids copying the buffer after each pipelined IHAVE."""
+        """Offset in the buffer `_rest` at which the unparsed input starts.
+
+        Keeping an offset avoids copying the buffer after each pipelined IHAVE command.
+        """
         self._sending: Command | None = None
         self._chunks: list[bytes] = []
         self._size = 0
@@ -114,7 +117,11 @@ class CommandReader:
         return end + 2
 
     def _read_articles(self, data: bytes, at: int, commands: list[Command]) -> int:
-        """Read consecutive TAKETHIS commands whose articles are small and complete. This is the bulk of a text feed."""
+        """Fast path that parses consecutive TAKETHIS commands whose articles are small and fully received.
+
+        The commands are appended to `commands`, and the offset after them is returned. Most input from a feed of text
+        articles takes this path.
+        """
         while line := _TAKETHIS.match(data, at):
             start = line.end()
             # An empty article's terminator starts with the command's CRLF.

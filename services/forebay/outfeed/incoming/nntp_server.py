@@ -33,10 +33,10 @@ _CLAIM_TIMEOUT = 5.0
 
 
 class MessageIdClaims:
-    """Message IDs that one connection has been asked to send, so that others do not send them too.
+    """Reserves each requested message ID for one connection, so that two senders do not transfer one article.
 
-    Claims expire after a timeout. If the set is full, the oldest is evicted, which at worst causes a duplicate
-    transfer. Times are in monotonic seconds.
+    A reservation (claim) expires after a timeout. If there are too many, the oldest is evicted, which at worst causes a
+    duplicate transfer. Times are in monotonic seconds.
     """
 
     def __init__(self, limit: int = _MAX_CLAIMS, timeout: float = _CLAIM_TIMEOUT) -> None:
@@ -147,7 +147,7 @@ class NntpServer:
     ) -> None:
         self.reader = reader
         self.feeder = ""
-        """Name of the feeder, by which its rejected articles are remembered."""
+        """Name of the sending server on this connection. Rejected message IDs are remembered per name."""
         self._rejected = rejected or RejectedIds()
         self._session = session or FeederSession()
         self._intake = intake

@@ -1,4 +1,4 @@
-"""Reads the sites in a Path header, and adds one to it."""
+"""Parses an article's Path header, which lists the servers it has passed through, and adds a server to it."""
 
 import re
 
@@ -46,7 +46,10 @@ def relays(entries: list[bytes]) -> list[bytes]:
 
 
 def with_identity(wire: bytes, identity: bytes) -> bytes:
-    """Return a valid article in wire form with `identity` at the front of its Path, unless it is there already."""
+    """Return the article `wire` with the server name `identity` added at the front of its Path header.
+
+    The article must be valid and in NNTP wire form. It is returned unchanged if its Path already starts with that name.
+    """
     found = _VALUE.search(wire, 0, wire.find(b"\r\n\r\n"))
     if found is None or found[2].lower().startswith(identity.lower() + b"!"):
         return wire

@@ -18,7 +18,7 @@ class Refusal(NamedTuple):
     """The reason that a peer does not receive an article."""
 
     rule: str
-    """The name of the setting, such as `maxSize`."""
+    """The name of the Peerfeed setting that excludes the article, such as `maxSize`."""
     detail: str
     """Human-readable description of the mismatch."""
 
@@ -35,7 +35,10 @@ class PeerRules:
     groups: str = "*"
     """Comma-separated newsgroup patterns, optionally prefixed with `!` or `@`."""
     required_groups: str = ""
-    """Comma-separated patterns, of which an article must also match one. Empty means no requirement."""
+    """Comma-separated newsgroup patterns that at least one of an article's newsgroups must match.
+
+    This rule applies in addition to `groups`. An empty string means no requirement.
+    """
     distributions: tuple[str, ...] = ()
     """Wanted distributions, or unwanted ones prefixed with `!`. Empty accepts all."""
     needs_distribution: bool = False
@@ -51,16 +54,23 @@ class PeerRules:
     """Minimum number of newsgroups."""
     max_crossposts: int | None = None
     max_followups: int | None = None
-    """Maximum number of groups that a followup would go to."""
+    """Maximum number of newsgroups to which a reply (followup) to the article would be posted."""
     max_spread: int | None = None
-    """Limit on an article's number of groups plus the square of its number of followup groups."""
+    """Limit on how widely an article may be cross-posted.
+
+    The value that is limited is the article's number of newsgroups, plus the square of the number of newsgroups to
+    which a reply (followup) would be posted.
+    """
     min_hops: int = 0
     """Minimum number of sites in Path."""
     max_hops: int | None = None
     article_types: tuple[str, ...] = ()
     """Wanted article types, or unwanted ones prefixed with `!`. Empty accepts all."""
     originators: str = ""
-    """Comma-separated patterns for the injecting site. Empty accepts all."""
+    """Comma-separated patterns for the name of the server at which an article was first posted (its originator).
+
+    The peer receives only matching articles; see also `unnamed_originator`. An empty string accepts all articles.
+    """
     unnamed_originator: bool = False
     """Whether articles without an originator pass the `originators` rule."""
     hashfeed: tuple[HashShare, ...] = ()
@@ -134,8 +144,9 @@ class PeerRules:
     def match_groups(self, groups: tuple[bytes, ...], control_group: bytes) -> Match:
         """Match an article's newsgroups against the peer's `groups` patterns.
 
-        If none matches and `control_groups` is set, also try `control_group`, the pseudo-group of a control message. As
-        in the INN news server, an `@` (poison) pattern that matches only the pseudo-group does not exclude the article.
+        If no group is wanted or poisoned and `control_groups` is set, also try `control_group`, the pseudo-group of a
+        control message. As in the INN news server, an `@` (poison) pattern that matches only the pseudo-group does not
+        exclude the article.
         """
         found = self.wildmat.match_all(groups)
         if found is Match.NO and control_group and self.control_groups:
@@ -155,7 +166,10 @@ class PeerRules:
         return None
 
     def _excluded(self, groups: tuple[bytes, ...]) -> str:
-        """Describe the first few groups that a negative pattern excludes."""
+        """Return text for a refusal message that says which `!` or `@` pattern excludes each of these newsgroups.
+
+        Only the first few newsgroups are examined.
+        """
         deciders = [(group, self.wildmat.decider(group)) for group in groups[:_MAX_REPORTED_GROUPS]]
         return "".join(f"; {_text(group)} is excluded by {pattern}" for group, pattern in deciders if pattern)
 

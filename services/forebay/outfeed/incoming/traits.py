@@ -105,7 +105,8 @@ def _encodings(headers: Mapping[bytes, bytes], beginning: bytes) -> set[str]:
 def wanted(listed: Sequence[str], kinds: frozenset[str]) -> bool:
     """Return whether the peer's list of article types accepts an article of the types `kinds`.
 
-    A `!` prefix excludes a type, and the last matching item decides.
+    A `!` prefix excludes a type, and the last matching item decides. If no item matches, the article is accepted only
+    if all items are exclusions.
     """
     for item in reversed(listed):
         if item.removeprefix("!") in kinds:

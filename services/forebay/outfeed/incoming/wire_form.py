@@ -10,11 +10,15 @@ from forebay.outfeed.errors import ArticleError
 
 TERMINATOR = b"\r\n.\r\n"
 LARGE_BYTES = 16 << 10
-"""Size from which text is searched with RE2. It is five times faster, but each call costs more and releases the GIL."""
-STUFFED_BLOCK_BYTES = 1024
-"""Bytes to process in one step after finding a line that starts with a dot, which NNTP doubles.
+"""Size in bytes from which article text is searched with the RE2 library instead of Python's `re`.
 
-This avoids a separate search for each line in an article that has many such lines.
+RE2 is five times faster, but each call costs more and releases the GIL.
+"""
+STUFFED_BLOCK_BYTES = 1024
+"""Approximate size in bytes of the block in which `to_wire` doubles all leading dots in one step.
+
+NNTP requires a dot at the start of a line to be doubled. Handling a whole block once one such line is found avoids a
+separate search for each line in an article that has many of them.
 """
 
 _DOT = ord(".")
@@ -43,7 +47,7 @@ _BARE_LF = "article has a lone dot next to a bare LF: lines must end in CRLF"
 
 
 def find_terminator(data: bytes, start: int) -> int:
-    """Return the position of the first terminator at or after `start`, or -1."""
+    """Return the position of the first end-of-article marker (CRLF, dot, CRLF) at or after `start`, or -1."""
     search = _TERMINATOR.small if len(data) - start < LARGE_BYTES else _TERMINATOR.large
     found = search(data, start)
     return found.start() if found else -1
@@ -69,8 +73,7 @@ def checked_wire(content: bytes) -> bytes:
 def to_wire(content: bytes) -> bytes:
     """Convert an article from plain text with CRLF line endings to the form in which NNTP sends it.
 
-    Dots at the start of a line are doubled, and a final line with a dot is added. The text is scanned once and copied
-    once. Raises `ArticleError`.
+    Dots at the start of a line are doubled, and a final line with a dot is added. Raises `ArticleError`.
     """
     if content[-2:] != b"\r\n":
         raise ArticleError("last line does not end in CRLF" if content else "article is empty")

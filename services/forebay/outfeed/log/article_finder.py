@@ -1,7 +1,7 @@
 """Finds articles in the feed log by message ID, using an in-memory `ArticleIndex` that it maintains.
 
-A new article is added to the index only after a short delay, and only if a peer still needs it then. As long as all
-peers keep up, there is therefore nothing to index.
+A new article is normally added to the index after a short delay, and only if a peer still needs it then. As long as all
+peers keep up, there is therefore nothing to index. A Withdraw call skips the delay.
 """
 
 import asyncio
@@ -12,9 +12,10 @@ from forebay.outfeed.token import Token, message_key
 
 READ_BATCH = 1000
 SWEEP_ENTRIES = 5000
-"""Approximate limit on the index entries that one call of `maintain` checks, to remove those that no peer needs.
+"""Approximate number of index entries that one call of `maintain` checks for removal.
 
-The limit rises by two for each entry added since the previous call.
+An entry is removed if no peer needs its article any more. The number rises by two for each entry added since the
+previous call.
 """
 
 

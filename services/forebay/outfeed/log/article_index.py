@@ -10,9 +10,9 @@ _SEQ_MASK = (1 << _SEQ_BITS) - 1
 _BUCKETS = 1 << 14
 MAX_RECORDS_PER_ARTICLE = 16.0
 SLACK = 10_000
-"""Number of outdated entries that the message ID index tolerates before it starts to remove them.
+"""Margin, in entries, by which the message ID index may exceed twice its expected size before a cleanup.
 
-An entry is outdated once no peer needs its article.
+The cleanup removes the entries of articles that no peer needs any more.
 """
 
 

@@ -38,7 +38,7 @@ FORGET_BATCH = 1024
 """Number of articles to mark as no longer needed in one step while a peer is being removed."""
 T = TypeVar("T")
 COMPACT_BELOW = 4
-"""A feed log segment is compacted when the peers need less than 1/`COMPACT_BELOW` of its records."""
+"""A feed log segment is compacted only when the peers need less than 1/`COMPACT_BELOW` of its records."""
 SMALL_SEGMENT = 4096
 """Size in bytes up to which a log segment file is never compacted.
 
@@ -51,9 +51,9 @@ class FeedLogSettings:
     """Limits of the feed log."""
 
     limit: int = 1 << 30
-    """Maximum bytes of log records that the slowest peer has neither received nor queued in Redis.
+    """Maximum size in bytes of the feed log's backlog. Above this limit, appending new articles fails.
 
-    Above this limit, appending new articles fails.
+    The backlog is the log from the oldest article that a running peer has neither received nor queued in Redis.
     """
     reserve: int = 8 << 20
     """Bytes of free disk space below which appending new articles fails.
@@ -95,16 +95,13 @@ class LogThread:
 class LogCapacity:
     """Checks the feed log's size limit.
 
-    The limit applies to the records that the slowest peer has neither received nor queued in Redis. Their size is
-    measured at each flush, and later appends are added to it.
+    The limit applies to the log from the oldest article that a running peer has neither received nor queued in Redis.
+    The size of that part is measured at each flush, and later appends are added to it.
     """
 
     def __init__(self, limit: int, files: LogFiles, ownership: Ownership, writer: LogWriter) -> None:
         self.limit: float = limit
-        """Maximum bytes of log records that the slowest peer has neither received nor queued in Redis.
-
-        It is infinite if the log may grow until the disk is full.
-        """
+        """Maximum value of `backlog` in bytes, or infinity if the log may grow until the disk is full."""
         self._files = files
         self._ownership = ownership
         self._writer = writer
@@ -114,9 +111,10 @@ class LogCapacity:
 
     @property
     def backlog(self) -> int:
-        """Bytes of log records that the slowest peer has neither received nor queued in Redis.
+        """Size in bytes of the log from the oldest article that a running peer has neither received nor queued in
+        Redis.
 
-        This is the size measured at the last flush, plus the bytes appended since.
+        This is the size at the last call of `measure`, plus the bytes appended since.
         """
         return self._measured + self._writer.size_bytes - self._measured_at
 
@@ -158,10 +156,10 @@ class LogCompactor:
         self._thread = thread
 
     async def delete_dead(self, history_mark: int) -> None:
-        """Delete the segment files of the feed log in which no article is needed by any peer.
+        """Delete the segment files of the feed log in which no article is needed by any peer, except the newest file.
 
-        Segments with sequence numbers above `history_mark` are kept. The history that detects duplicates has not yet
-        saved their message IDs to disk.
+        Segments with sequence numbers above `history_mark` are also kept. The history that detects duplicates has not
+        yet saved their message IDs to disk.
         """
         segments = self._ownership.segments
         dead = [number for number in self._candidates(history_mark) if segments[number].dead]
@@ -192,7 +190,7 @@ class LogCompactor:
         self._ownership.segments[number] = self._ownership.segments[number].keep(live)
 
     async def compact_journal(self) -> None:
-        """Replace the journal with a snapshot if it has grown too large."""
+        """Replace the journal of the peers' progress with a snapshot of the current state, if it is too large."""
         if self._journal.grown:
             segments = [segment.copy() for segment in self._ownership.segments.values()]
             checkpoints = dict(self._ownership.checkpoints)
@@ -218,7 +216,7 @@ class FeedLog:
         self.was_clean = recovered.was_clean
         """Whether the previous process closed the log cleanly."""
         self.flushed = 0
-        """The number of the last completed flush. Flushes are numbered consecutively."""
+        """The serial number of the last call of `flush` that has finished writing the peers' progress to disk."""
         self.history_mark = -1
         """The sequence number up to which the articles' message IDs are saved in the duplicate history.
 
@@ -252,8 +250,8 @@ class FeedLog:
         `store` is the message store to which `append` writes article bodies. If you pass one, call `restore_tail`
         first. `fault` records disk errors; once it has one, the log writes nothing more.
 
-        Raises `FormatError` if the log was written by a newer release or its file of peer numbers is missing. Raises
-        `OSError` or `StoreFailedError` if the disk fails.
+        Raises `FormatError` if the log was written by a newer release, or if its file of peer numbers is missing while
+        peers still need articles. Raises `OSError` or `StoreFailedError` if the disk fails.
         """
         return cls(disk, settings, recover(disk, damage or DamageLog()), fault or DiskFault(), store)
 
@@ -261,7 +259,10 @@ class FeedLog:
 
     @property
     def damage(self) -> Sequence[str]:
-        """Descriptions of corrupt regions, by file and offset. Records in them are skipped."""
+        """A description of each corrupt region found in the feed log's files, with the file name and offset.
+
+        The records in those regions are skipped.
+        """
         return list(self._files.damage)
 
     @property
@@ -400,7 +401,10 @@ class FeedLog:
         return self._files.tokens(self._ownership.wanted_of(peer, seqs))
 
     def read_needed(self, seq: int) -> list[Token]:
-        """Return a list with the reference to the article `seq`, or an empty one if no peer needs it."""
+        """Read the feed log record with the sequence number `seq`, and return its `Token` in a one-item list.
+
+        The list is empty if no peer needs that article, or if the record is corrupt.
+        """
         return self._files.tokens([(seq >> SEGMENT_BITS, [seq & SLOT_MASK])]) if self.is_needed(seq) else []
 
     def read_oldest(self, start: int, limit: int) -> tuple[list[Token], int]:

@@ -20,11 +20,14 @@ from forebay.outfeed.token import Token, message_key
 
 
 class LogFiles:
-    """The segment files. The event loop reads them, `LogWriter` appends, and another thread compacts and deletes."""
+    """Reads, compacts and deletes the segment files of the feed log.
+
+    Reads run on the event loop, and compaction and deletion on another thread. `LogWriter` appends to the files.
+    """
 
     def __init__(self, disk: Disk, damage_log: DamageLog) -> None:
         self.indexes: dict[int, SegmentIndex] = {}
-        """Indexes by segment number."""
+        """The index of record offsets for each segment file, by segment number."""
         self.damage: dict[str, None] = {}
         """Distinct descriptions of corrupt regions, in order of discovery."""
         self._disk = disk
@@ -51,7 +54,10 @@ class LogFiles:
         return found, data, gaps
 
     def read(self, number: int) -> Iterator[Entry]:
-        """Yield a segment's intact records. `load` has already reported any corruption."""
+        """Yield the intact records of the segment file `number`.
+
+        Corrupt records are skipped silently, because `load` has already reported them.
+        """
         name = segment_name(number)
         data = read_file(self._disk, name)
         for _, _, entry in entries(data, [], content_start(data, KIND, name)):

@@ -33,16 +33,19 @@ class Recovered:
     journal: OwnershipJournal
     peers: PeerNumbers
     next_number: int
-    """Next segment to append to. It is new, so the sequence numbers of torn or corrupt records are not reused."""
+    """The number of the segment file in which the feed log continues after recovery.
+
+    It is always a new segment, so that the sequence numbers of partly written or corrupt records are not reused.
+    """
     was_clean: bool
 
 
 def recover(disk: Disk, damage: DamageLog) -> Recovered:
     """Read the feed log from disk at startup, and return its state.
 
-    If a crash interrupted the last append, the incomplete data is cut off. Any other corruption is listed in
+    If a crash interrupted the last append, the incomplete data is cut off. Other corrupt records are listed in
     `files.damage` of the result. Raises `FormatError` if a file was written by a newer release, or if the file of peer
-    numbers is missing.
+    numbers is missing while peers still need articles.
     """
     was_clean = _consume_clean_marker(disk)
     _prepare(disk, LOG_DIRECTORY)

@@ -136,10 +136,11 @@ class LogWriter:
             self._tail.sync()
 
     def end_copies(self) -> None:
-        """Sync the feed log to disk, and stop recovery from using the backup copies of its records.
+        """Sync the feed log's newest records to disk, and mark their backup copies as obsolete.
 
-        Those copies are kept in the message store to protect records that are not synced yet. Raises
-        `StoreFailedError`.
+        The message store keeps those copies to protect unsynced records against a power failure. After this call, crash
+        recovery ignores them. Does nothing if this writer does not use backup copies. Raises `StoreFailedError` if the
+        disk fails.
         """
         if self._tail:
             self._tail.end()

@@ -26,7 +26,10 @@ log = structlog.stdlib.get_logger(__name__)
 TICK = 0.25
 """Polling interval of the writer thread, in seconds. Waking it for each batch would slow the event loop."""
 WRITE_BATCH = 256
-"""Maximum number of buffered groups of outcomes that are written to the log file at once."""
+"""Maximum number of buffered items that are written to the outcome log file at once.
+
+An item is what one call of `OutcomeLog.add` or `OutcomeLog.sample` has recorded.
+"""
 _PLAIN = bytes(set(range(0x20, 0x7F)) - {ord('"'), ord("\\")})
 """Bytes that need no escaping in a JSON string."""
 
@@ -106,7 +109,7 @@ class OutcomeLog:
         self._waiting.append(_Outcomes(self._now(), peer, outcome, reason, tokens, groups))
 
     def sample(self, peer: str, backlog: Mapping[str, int]) -> None:
-        """Record a peer's pending article counts. Call once per minute."""
+        """Log how many articles are waiting for a peer, as given by the counts in `backlog`. Call once per minute."""
         self._waiting.append(_Sample(self._now(), peer, backlog))
 
     def close(self) -> None:

@@ -41,7 +41,7 @@ class OutcomeLogServicer(OutcomeLogServiceServicer):
     async def ListOutcomeFiles(  # noqa: N802
         self, request: pb.ListOutcomeFilesRequest, context: Context
     ) -> pb.ListOutcomeFilesResponse:
-        """List the closed files; see the proto."""
+        """List the oldest finished files of the outcome log, up to `MAX_LISTED`, for clients to read and delete."""
         return pb.ListOutcomeFilesResponse(files=await asyncio.to_thread(self._list))
 
     async def ReadOutcomeFile(  # noqa: N802

@@ -166,7 +166,8 @@ class Ownership:
         """Record that a peer that is being removed no longer needs any of its remaining articles.
 
         The caller has already handled all articles whose log records can be read. The keys of the remaining ones are
-        therefore unknown, and their bodies cannot be removed from the message store.
+        therefore unknown, and their bodies stay in the message store until it recounts its references at the next
+        start.
         """
         for number, segment in self.segments.items():
             if slots := list(segment.owed(peer)):

@@ -1,7 +1,7 @@
 """An append-only journal of the peers' progress through the feed log.
 
-It records which articles each peer no longer needs, and each peer's checkpoint. Every flush of the feed log takes one
-write and one sync. When the journal grows too large, it is replaced by a snapshot of the current state.
+It records which articles each peer no longer needs, and each peer's checkpoint. All changes of one flush of the feed
+log share one write and one sync. When the journal grows too large, it is replaced by a snapshot of the current state.
 """
 
 from collections.abc import Iterable
@@ -14,7 +14,7 @@ from forebay.outfeed.log.disk_files import disk_failure, sync_names, write_fresh
 from forebay.outfeed.log.ownership import PendingChanges
 
 MIN_GROWTH = 1 << 20
-"""Minimum growth in bytes before a journal is replaced."""
+"""Minimum bytes that must be appended to the journal before it is replaced with a snapshot of the state."""
 
 
 def changes(pending: PendingChanges) -> list[bytes]:
@@ -64,7 +64,7 @@ class OwnershipJournal:
         return self._file.size() - self._state_size > max(MIN_GROWTH, self._state_size)
 
     def append(self, frames: list[bytes]) -> None:
-        """Append frames durably.
+        """Append the encoded records `frames` to the journal file, and sync it.
 
         Raises `OSError` if nothing was written, or `StoreFailedError` if the result is unknown.
         """

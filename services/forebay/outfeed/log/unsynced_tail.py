@@ -75,7 +75,10 @@ class UnsyncedTail:
         self._copies.append((copy_id, self._store.current_file))
 
     def sync(self) -> None:
-        """Sync the log segment, and release the copies of its records. Raises `StoreFailedError`."""
+        """Sync the current feed log segment, and remove its records' backup copies from the message store.
+
+        Raises `StoreFailedError`.
+        """
         with self._lock:
             if self._fault.error:
                 raise self._fault.error

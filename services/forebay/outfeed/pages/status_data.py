@@ -23,7 +23,10 @@ class Connections(NamedTuple):
     idle: int
     """Number of established connections without unanswered commands."""
     sleeping: int
-    """The configured maximum number of connections while the peer waits to reconnect, and otherwise 0."""
+    """Number of connections that are shown as sleeping, which means waiting to reconnect after a failure.
+
+    It is the configured maximum number of connections during that wait, and otherwise 0.
+    """
     most: int
     """The configured maximum number of connections. This field's name also appears in the status page's JSON."""
 

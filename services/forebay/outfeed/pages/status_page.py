@@ -19,7 +19,10 @@ _HEALTH = {"connected": Health.OK, "paused": Health.WARNING}
 CACHE_SECONDS = 1.0
 """Time for which statistics are cached, so that many viewers cost little more than one."""
 TOP_REFUSALS = 10
-"""Number of refusal texts shown per peer in HTML. JSON has all of them."""
+"""Maximum number of different replies declining articles that the HTML page lists for each peer.
+
+The JSON format lists all of them.
+"""
 
 
 class StatusPage:

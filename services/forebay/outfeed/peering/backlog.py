@@ -36,7 +36,11 @@ from forebay.spill import (
 APPEND_BATCH = 4000
 """Maximum number of article references per append to Redis."""
 READ_BATCH = 1000
-"""Maximum number of entries per read from the Redis stream that is being sent to the peer."""
+"""Maximum number of entries per read from the Redis stream that is being sent to the peer.
+
+It is also the batch size for writing new dead letters to Redis, and for moving deferred articles there from the feed
+log.
+"""
 FORCED_DEAD_LETTERS = 1000
 """Number of a peer's dead letters that are written to Redis even when it is full."""
 MAX_BACKOFF_EXPONENT = 100
@@ -54,7 +58,7 @@ class BacklogOwner(Protocol):
         """Return whether the peer still needs the article."""
 
     def logged(self, seq: int) -> bool:
-        """Return whether an article is waiting or in flight for the peer without being safely in Redis.
+        """Return whether the article `seq` has been queued for the peer, and is neither finished nor safely in Redis.
 
         The feed log then keeps track of the article. `seq` is its sequence number in that log.
         """
@@ -69,13 +73,13 @@ class BacklogOwner(Protocol):
         """
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """Record that these articles are now stored in Redis.
+        """Record that these articles are now stored in Redis, or wait for a retry in `parked`.
 
-        The peer's saved position in the feed log (its checkpoint) may then advance beyond them.
+        The peer's saved position in the feed log (its checkpoint) may then advance beyond those that are in Redis.
         """
 
     def take_back(self, seqs: list[int]) -> None:
-        """Make the feed log responsible for these unsent articles again, as they are being removed from Redis."""
+        """Mark these unsent articles as pending in the feed log again, as their Redis entries are being removed."""
 
     def unpark(self, limit: int) -> list[Token]:
         """Read up to `limit` deferred articles back from the feed log.
@@ -108,11 +112,11 @@ class BacklogOwner(Protocol):
     async def trim(self) -> None:
         """Drop some of the peer's articles if its backlog is over its size limit or the disk is nearly full.
 
-        Also drop the dead letters that exceed their age or count limit. Raises `SpillError`.
+        Also drop the oldest dead letters while an age or size limit is exceeded. Raises `SpillError`.
         """
 
     def refilled(self) -> None:
-        """Signal that articles were read from Redis into the peer's memory queue, and are ready to send."""
+        """Signal that the peer's memory queue has articles ready to send, for example after a read from Redis."""
 
 
 @dataclass(frozen=True)
@@ -203,14 +207,18 @@ class ResendReader:
     def enqueue(self, entries: list[Entry]) -> list[bytes]:
         """Put the articles of these Redis entries into the peer's memory queue.
 
-        Return the IDs of the entries that are redundant, because their articles are already finished or queued.
+        Return the IDs of the entries that can be acknowledged at once. Those entries are unreadable, or their articles
+        are finished, already queued or kept elsewhere.
         """
         if not entries or self._enqueue_all(entries):
             return []
         return [entry_id for entry in entries if (entry_id := self._enqueue_one(entry))]
 
     def only_in_log(self, seq: int) -> bool:
-        """Return whether an article has been queued in memory for the peer, but not written to Redis."""
+        """Return whether an article has been queued for the peer, but not written to Redis.
+
+        This includes the deferred articles that wait in the feed log for a retry.
+        """
         return self._owner.logged(seq) and seq not in self._unsynced
 
     def _enqueue_all(self, entries: list[Entry]) -> bool:
@@ -266,9 +274,10 @@ class DroppedEntryReleaser:
         self._spool = spool
         self._lacks = lacks
         self._forget_after_flush = 0
-        """The number of the feed log flush that will record the articles dropped by a compaction, or 0.
+        """The serial number of the feed log flush to wait for before deleting Redis' list of dropped entries, or 0.
 
-        Redis keeps a list of the dropped entries. That list may be deleted only after this flush has completed.
+        The list names the entries that a compaction has dropped. That flush records on disk that the peer no longer
+        needs their articles.
         """
 
     async def enforce(self) -> None:
@@ -332,7 +341,7 @@ class Backlog:
         self._dead_letters: deque[PendingDeadLetter] = deque()
         self._writing = False
         self._is_empty = False
-        """Whether the backlog's background task found nothing left to read in Redis on its last pass."""
+        """Whether the backlog's background task found the peer's backlog in Redis empty on its last pass."""
         self._min_tries = 0
         """The lowest number of attempts among the articles deferred since the last retry, or 0 if unknown.
 
@@ -400,7 +409,7 @@ class Backlog:
         return self._writing or state.backlog.entries > 0 or state.resend.entries > len(self._resend_index)
 
     def wake(self) -> None:
-        """Wake the drain task."""
+        """Wake the background task (`drain`) that writes the peer's articles to Redis and reads them back."""
         self._wakeup.set()
 
     def request_refill(self) -> None:
@@ -418,7 +427,7 @@ class Backlog:
     def finish(self, tokens: list[Token]) -> list[Token]:
         """Acknowledge the Redis entries of articles that need no further attempt at sending.
 
-        Return those of the articles that have no Redis entry.
+        Return the articles in `tokens` that have no Redis entry.
         """
         fresh, entry_ids = self._resend_index.finish(tokens)
         if entry_ids:
@@ -489,11 +498,17 @@ class Backlog:
         return self._resend_index.holds(seq)
 
     def lacks(self, seq: int) -> bool:
-        """Return whether the peer needs an article that is neither queued in memory nor in flight."""
+        """Return whether the peer needs an article that is neither queued in memory nor in flight.
+
+        A deferred article that waits in the feed log for a retry counts as queued in memory.
+        """
         return self._owner.needs(seq) and not self.in_memory(seq)
 
     def in_memory(self, seq: int) -> bool:
-        """Return whether the article with the sequence number `seq` is queued in memory or being sent to the peer."""
+        """Return whether the article with the sequence number `seq` is queued in memory or being sent to the peer.
+
+        A deferred article that waits in the feed log for a retry counts as queued in memory.
+        """
         return self.holds(seq) or self._resend_reader.only_in_log(seq)
 
     async def settled(self) -> None:
@@ -660,9 +675,9 @@ class Backlog:
         return DeadLetter(token.encode(), pending.reason, token.tries, self._now(), self._resend_index[token.seq])
 
     async def _refill(self) -> bool:
-        """Read more articles from Redis if the peer's memory queue is running low, and return whether any were read.
+        """Read more articles from Redis if the peer is connected and its memory queue is running low.
 
-        When the current Redis stream is exhausted, continue with the peer's next one.
+        Return whether any were read. When the current Redis stream is exhausted, continue with the peer's next one.
         """
         if not (self._owner.is_sending and self._queue.running_low):
             return False

@@ -52,7 +52,7 @@ class ArticleSource(Protocol):
         """Give back the articles that were unsent or unanswered when a connection closed."""
 
     def broke(self, token: Token) -> None:
-        """Report that the connection dropped while this was the only article on it."""
+        """Report that a connection was lost while `token` was its only article in flight, and so the likely cause."""
 
     def connected(self) -> None:
         """Report that the first connection is up."""
@@ -166,15 +166,21 @@ class ConnectionPool:
         self._cause: CloseCause | None = None
         self._failing_since: float | None = None
         self._failure: CloseReason | None = None
-        """The reason for the latest connection failure, or None while the peer works.
+        """The reason for the latest connection failure, or None if the peer is not considered to be failing.
 
-        A successful handshake is not enough to clear this value, although it does clear `error_cause`.
+        A successful handshake alone does not reset this value. It resets only `error_cause`.
         """
         self._dial: asyncio.Task[None] | None = None
         self._initial = settings.initial
-        """Number of connections that are still to be opened at startup, even if no article is queued."""
+        """Number of initial connections that are still to be opened, even if no article is queued.
+
+        It is set at startup, and again when the hosts or the settings for connecting to them change.
+        """
         self._probe_at: float | None = None
-        """The time at which to reconnect after a failure even if no article waits, to notice the peer's return."""
+        """The time at which to reconnect after a failure even if no article is waiting, or None.
+
+        This attempt detects that the peer is reachable again.
+        """
         self._start = clock.monotonic() + settings.start_delay
         self._scaler = ConnectionScaler(settings.growth)
         self.disconnects = DisconnectTracker()
@@ -229,8 +235,9 @@ class ConnectionPool:
     def poll(self, waiting: int, fullness: float) -> None:
         """Check the connections' timeouts, and adjust the number of connections. Call this once per second.
 
-        A connection is added if articles were waiting and all connections were busy on two calls in a row. `waiting` is
-        the number of articles that are ready to send. `fullness` says how full the peer's queue is, from 0 to 1.
+        If the connection limit and the backoff allow it, a connection is added when articles were waiting and all
+        connections were busy on two calls in a row. `waiting` is the number of articles that are ready to send.
+        `fullness` says how full the peer's queue is, from 0 to 1.
         """
         for pooled in list(self._connections):
             pooled.connection.poll(asyncio.get_running_loop().time())
@@ -332,7 +339,7 @@ class ConnectionPool:
         log.debug("first valid reply from peer", peer=self._peer, line=pooled.number, address=pooled.address)
 
     def up(self, pooled: PooledConnection) -> None:
-        """Handle a completed handshake."""
+        """Mark a connection as established after its NNTP handshake, and tell it to start sending."""
         first = not self.is_up
         pooled.is_up = True
         self._probe_at = None

@@ -7,14 +7,17 @@ PERIOD = 10
 COOLDOWN_PERIODS = 6
 """Number of measurement periods to wait after an additional connection did not raise throughput."""
 MIN_GAIN = 1.05
-"""Throughput ratio that justifies keeping an additional connection."""
+"""Minimum factor by which throughput must rise for a connection that was added on trial to be kept."""
 ACCEPT_RATIO_WINDOW = 100
-"""Approximate number of replies that the acceptance ratio covers."""
+"""Approximate number of recent replies over which the share of articles that a peer accepts is averaged."""
 
 
 @dataclass(frozen=True)
 class GrowthSettings:
-    """The scaling policy; equivalent to `dynamic-method` 0 to 3 of innfeed(8)."""
+    """Settings for adjusting the number of connections to a peer automatically.
+
+    They are equivalent to the values 0 to 3 of `dynamic-method` in innfeed(8).
+    """
 
     by_rate: bool = False
     """Whether to adjust the number of connections to the peer according to the measured throughput."""
@@ -29,7 +32,10 @@ class GrowthSettings:
     high: float = 50.0
     """The fill level of the peer's memory queue, in percent, above which a connection is added."""
     filter: float = 0.7
-    """Weight of the previous value when smoothing occupancy; at least 0 and below 1."""
+    """Smoothing factor for the moving average of how full the peer's memory queue is.
+
+    It is the weight of the previous average, and must be at least 0 and below 1.
+    """
 
 
 class ThroughputProbe:
@@ -98,7 +104,10 @@ class ConnectionScaler:
         self._accept_ratio *= decay**declined
 
     def sample(self, fullness: float, maximum: int) -> None:
-        """Record the queue occupancy, from 0 to 1. Call once per second."""
+        """Update the connection limit from the peer's queue fill level and throughput. Call this once per second.
+
+        `fullness` says how full the peer's memory queue is, from 0 to 1. The limit does not rise above `maximum`.
+        """
         settings = self.settings
         self._fullness = settings.filter * self._fullness + (1 - settings.filter) * 100 * fullness
         if self._fullness > settings.high:

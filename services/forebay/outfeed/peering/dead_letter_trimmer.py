@@ -47,7 +47,7 @@ class DeadLetterTrimmer:
     async def trim(self, cutoff: int) -> None:
         """Delete the peer's oldest dead letters while an age or size limit is exceeded.
 
-        Also delete those whose feed log sequence number is below `cutoff`.
+        The oldest dead letter is also deleted while its feed log sequence number is below `cutoff`.
         """
         spool = self._feed.backlog.spool
         checks_age = self._feed.earliest_arrival and self._now() >= self._next_age_check
@@ -71,7 +71,8 @@ class DeadLetterTrimmer:
     def _token(self, letter: DeadLetter) -> Token | None:
         """Return a reference to the article that the peer would lose if this dead letter were deleted.
 
-        Return None if nothing would be lost: the article is also queued or in flight, or the peer no longer needs it.
+        Return None if the dead letter is unreadable, the article is also queued or in flight, or the peer no longer
+        needs it.
         """
         token = read_token(letter.data)
         return token if token and self._feed.backlog.lacks(token.seq) else None

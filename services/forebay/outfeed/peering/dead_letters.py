@@ -51,7 +51,10 @@ class DeadLetterFilter:
     """Case-insensitive substring of the reason; empty matches any."""
 
     def matches(self, letter: DeadLetter) -> bool:
-        """Return whether a dead letter matches. An unreadable one matches no message ID."""
+        """Return whether this filter selects a dead letter.
+
+        If the filter lists message IDs, it never selects a dead letter whose entry cannot be decoded.
+        """
         if self.reason.casefold() not in letter.reason.casefold():
             return False
         if not self.message_ids:

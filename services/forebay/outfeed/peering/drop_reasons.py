@@ -1,6 +1,7 @@
-"""Defines the reasons for which a peer's articles are dropped, and the interface that drops them.
+"""Defines most of the reasons for which a peer's articles are dropped, and the interface that drops them.
 
-The reasons appear under these names in the peer's counters and in the log of delivery outcomes.
+The reasons appear under these names in the log of delivery outcomes and in the peer's `dropped` counter. `EXPIRED` has
+a counter of its own.
 """
 
 from typing import Protocol

@@ -41,7 +41,7 @@ class PeerContext:
     now: Callable[[], int]
     """Wall clock, milliseconds since the epoch."""
     damage: DamageLog = field(default_factory=DamageLog)
-    """The log to which articles that a peer loses are reported, under the peer's name."""
+    """The log in which articles that were lost to missing or damaged data are counted, under the peer's name."""
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ class FlowSettings:
     rate: float | None = None
     """Maximum articles per second over all connections; None means no limit."""
     headers_only: bool = False
-    """Whether bodies are omitted."""
+    """Whether only the headers of articles are sent to the peer, without their bodies."""
     max_age: float | None = None
     """Seconds after which an unsent article expires, or None for no limit.
 

@@ -1,4 +1,4 @@
-"""Reports the articles that a peer will never receive, in the log and as a degradation."""
+"""Reports a peer's dropped and expired articles, as log warnings and as a problem in the service's status."""
 
 from collections.abc import Callable
 
@@ -29,7 +29,10 @@ class LossReporter:
         self._lost_at = float("-inf")
 
     def poll(self) -> None:
-        """Look for new losses."""
+        """Check the peer's counters for newly dropped or expired articles, log a warning, and update `reasons`.
+
+        The warnings are rate limited.
+        """
         now = self._now()
         totals = {**self._counters.dropped, EXPIRED: self._counters.expired}
         totals.pop("duplicate", None)  # another entry remains

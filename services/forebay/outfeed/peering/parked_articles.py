@@ -31,9 +31,10 @@ class _Batch(NamedTuple):
 
 
 class ParkedArticles:
-    """The articles that a peer has deferred (asked to retry later), but that Redis could not store.
+    """The articles that wait in the feed log for a retry, because Redis could not store them.
 
-    They wait in the feed log. This object keeps their retry times, in milliseconds since the epoch.
+    Most were deferred by the peer, which asked to retry them later. Others got an error reply, or were lost by Redis.
+    This object keeps their retry times, in milliseconds since the epoch.
     """
 
     def __init__(self, read: Callable[[list[int]], list[Token]]) -> None:
@@ -43,7 +44,7 @@ class ParkedArticles:
         self._batches: list[_Batch] = []
         """The waiting articles in batches, as a heap ordered by the time of their next attempt."""
         self._moving: dict[tuple[int, int], int] = {}
-        """The retry times of the articles that were most recently removed, by (sequence number, attempts).
+        """The retry times of the articles that were last taken for a move to Redis, by (sequence number, attempts).
 
         If Redis refuses to store those articles, they are added again and get their original retry times from here.
         """

@@ -94,7 +94,11 @@ class Peer:
         self._hold()
 
     def poll(self) -> None:
-        """Check the feed hours and poll the peerfeed. Call once per second."""
+        """Run the peer's periodic checks. Call this once per second.
+
+        This pauses or resumes sending as needed, for example for the weekly schedule. It also polls the peer's queue
+        and reports lost articles.
+        """
         if self._reason_to_hold() != self._reason:
             self._hold()
         self.feed.poll()
@@ -133,7 +137,7 @@ class Peer:
     async def flush(self) -> int:
         """Write the articles in the peer's memory queue to Redis, and return their number once they are saved.
 
-        This does nothing if the peer has no backlog in Redis. The articles then still survive a shutdown, because they
+        This does nothing if the peer's backlog is disabled. The articles then still survive a shutdown, because they
         are in the feed log.
         """
         if not self.feed.flow.keeps_backlog:
@@ -146,7 +150,11 @@ class Peer:
         return count
 
     async def stop(self, grace: float) -> None:
-        """Wait for the articles in flight, move the others to Redis, and release the lease of the peer's streams."""
+        """Wait up to `grace` seconds for the articles in flight, then stop the peer.
+
+        If Redis accepts writes, also move the queued articles there, unless the backlog is disabled, and release the
+        lease of the peer's streams.
+        """
         self.pool.hold("the service is shutting down", grace)
         await self.pool.wait_closed()
         # The feed log still owns what Redis does not take.

@@ -42,7 +42,7 @@ class PeerCounters:
     """Number of articles that wait for a retry after a deferral or a failure: in Redis, memory or the feed log."""
     in_flight: int = 0
     dead_kept: int = 0
-    """Dead letters that can be replayed."""
+    """Number of dead letters that are currently stored for the peer, and so can be replayed."""
     dead_bytes: int | None = None
     """Total size of the replayable dead letters, or None until the backlog in Redis has been scanned."""
     requeued: int = 0

@@ -1,4 +1,4 @@
-"""Decides which problems of a peer the Outfeed reports. All status displays use these functions, so they agree."""
+"""Decides which problems and warnings the Outfeed reports for a peer in its service status."""
 
 from collections.abc import Iterator
 
@@ -38,14 +38,21 @@ def peer_degradations(peer: Peer) -> Iterator[Degradation]:
 
 
 def peer_warnings(peer: Peer, now: float) -> Iterator[Degradation]:
-    """Yield a warning if a working peer is behind, as it may be after a burst or a pause. `now` is the Unix time."""
+    """Yield a warning if articles have waited too long for a peer that has a backlog in Redis.
+
+    That can happen after a burst of articles or a pause. There is no warning for a peer that is paused or failing.
+    `now` is the Unix time.
+    """
     if not peer.pool.held and not connection_failure(peer) and _is_behind(peer, now):
         problem = "articles have waited for over a minute: check the peer's deferrals, or raise spec.connections.max"
         yield Degradation("Behind", problem, KIND, peer.options.name)
 
 
 def connection_failure(peer: Peer) -> Degradation | None:
-    """Return the degradation of a peer that has been failing for longer than a restart takes."""
+    """Return the problem to report if connections to the peer keep failing, and otherwise None.
+
+    A failure is reported only after `GRACE_SECONDS`, so that a restart of the peer does not count.
+    """
     failure = peer.pool.lasting_failure(GRACE_SECONDS)
     if failure is None:
         return None

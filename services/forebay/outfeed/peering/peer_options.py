@@ -45,7 +45,10 @@ class PeerOptions:
     used.
     """
     problem: str = ""
-    """Configuration error, if any. Such a peer accumulates articles, and no connection is opened."""
+    """The error in the peer's configuration, or "" if there is none.
+
+    While there is an error, articles are still queued for the peer, but no connection to it is opened.
+    """
 
     @property
     def data_id(self) -> str:

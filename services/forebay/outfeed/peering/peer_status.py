@@ -40,8 +40,9 @@ _PLACES = {place: pb.WaitingPlace.Value(f"WAITING_PLACE_{place.name}") for place
 def oldest_arrivals(feed: Peerfeed) -> dict[WaitingPlace, int]:
     """Return when the oldest article arrived, for each place in which articles wait for a peer.
 
-    Times are in milliseconds since the epoch. For articles in Redis, the time at which their Redis stream was created
-    is used instead. An article that was deferred repeatedly is therefore older than reported.
+    Times are in milliseconds since the epoch. For articles in Redis, the time is estimated from when their stream was
+    created, or from when its last acknowledged entry was written. An article that was deferred repeatedly is therefore
+    older than reported.
     """
     queue, state = feed.queue, feed.backlog.spool.state
     found: dict[WaitingPlace, list[int | None]] = {

@@ -5,7 +5,7 @@
   is full, it waits until the older ones have been sent.
 - If neither memory nor Redis has room, the article stays in the feed log on disk and is read from there later. A slow
   peer therefore never delays other peers.
-- If the peer has no backlog in Redis, articles that do not fit into its memory queue are dropped and counted.
+- If the peer's backlog is disabled, articles that do not fit into its memory queue are dropped and counted.
 - The peer's checkpoint in the feed log advances only past articles that are finished or stored in Redis. After a
   restart, all other articles are read from the feed log again.
 
@@ -298,7 +298,11 @@ class Peerfeed:
         return []
 
     def poll(self) -> None:
-        """Sample statistics, poll the pool and wake the background tasks. Call once per second."""
+        """Do the periodic work for this peer's queue. Call this once per second.
+
+        It samples statistics, polls the connection pool, and wakes the tasks that read the feed log and the Redis
+        backlog.
+        """
         self.withdrawals.settle()
         self.rate.sample(self.counters.settled)
         self.occupancy.sample(len(self.queue.fresh), self.queue.size)
@@ -330,7 +334,7 @@ class Peerfeed:
         return self._log.holds(self.number, seq)
 
     def logged(self, seq: int) -> bool:
-        """Return whether an article is waiting or in flight for the peer without being safely in Redis.
+        """Return whether the article `seq` has been queued for the peer, and is neither finished nor safely in Redis.
 
         The feed log then keeps track of the article. `seq` is its sequence number in that log.
         """
@@ -349,14 +353,15 @@ class Peerfeed:
         return logged.union(filter(self.parked.__contains__, seqs)) if self.parked else logged
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """Record that these articles are finished or stored in Redis.
+        """Record that these articles are finished, are stored in Redis, or wait for a retry in `parked`.
 
         The peer's checkpoint may then advance past them, so that a restart does not read them from the feed log again.
+        It does not advance past an article that is still in `parked`.
         """
         self._window.done(seqs)
 
     def take_back(self, seqs: list[int]) -> None:
-        """Make the feed log responsible for these unsent articles again, as they are being removed from Redis."""
+        """Mark these unsent articles as pending in the feed log again, as their Redis entries are being removed."""
         self._window.add(seqs)
 
     def skip_spilled(self, seqs: set[int]) -> None:
@@ -375,7 +380,10 @@ class Peerfeed:
         self.settler.drop_spilled(dropped.kind, tokens, dropped.reason)
 
     async def trim(self) -> None:
-        """Drop the articles that exceed the size limit or must make room on the disk."""
+        """Drop the peer's oldest articles if its backlog is over a limit or the disk is nearly full.
+
+        Also delete the dead letters of articles that were cancelled through the Withdraw RPC.
+        """
         await self.withdrawals.delete_dead_letters()
         await self.trimmer.trim()
 
@@ -499,12 +507,12 @@ class Peerfeed:
         self.pool.wake()
 
     def connected(self) -> None:
-        """Resume dispatching when the first connection is up."""
+        """Wake the tasks that fill the peer's memory queue, because the first connection to the peer is now open."""
         self._behind.set()
         self.backlog.wake()
 
     def disconnected(self) -> None:
-        """Handle the closing of the peer's last connection, by moving its memory queue to Redis.
+        """Handle the closing of the peer's last connection: move its memory queue to Redis, if the backlog is enabled.
 
         Articles that were read back from Redis need not be moved, because their entries are still there.
         """

@@ -13,9 +13,9 @@ From then on, failures no longer count toward dead-lettering the articles.
 MAX_SUSPECTS = 10_000
 """Maximum number of articles remembered as having failed while others succeeded."""
 ISOLATE_AFTER = 3
-"""Number of disconnects during which the same article must be in flight to start a search for it.
+"""Number of disconnects with the same article in flight after which articles are sent one at a time.
 
-The search sends articles one at a time, to find the one that makes the peer disconnect.
+Sending them singly reveals which article makes the peer disconnect.
 """
 MAX_TRACKED = 10_000
 """Maximum number of articles for which the number of disconnects while in flight is remembered."""
@@ -26,7 +26,10 @@ class DeadLetterPolicy:
     """The limits on failures, deferrals and age at which an article becomes a dead letter for a peer."""
 
     failures: int = 3
-    """The limit on failed attempts to send an article to the peer, at which it becomes a dead letter."""
+    """Number of attempts at which an article becomes a dead letter if the attempt fails.
+
+    Earlier attempts that the peer deferred count toward this number too.
+    """
     deferrals: int | None = None
     """Maximum number of deferrals; None means no limit."""
     deferral_age: float | None = None
@@ -56,10 +59,10 @@ class PoisonDetector:
         """
         self._suspects: set[int] = set()
         self._breakers: list[Token] = []
-        """The articles that were in flight during a disconnect since the peer's last valid reply.
+        """The articles that may have caused a disconnect since the peer's last valid reply.
 
         If the peer then sends a valid reply, it evidently works, so these articles become suspected poison messages.
-        The list has at most `MAX_CONSECUTIVE_FAILURES` items.
+        None is added while the peer is considered to be failing.
         """
 
     @property
@@ -132,7 +135,7 @@ class DisconnectTracker:
 
     Several articles are usually in flight at a disconnect, and replies to them may have been lost, so any of them could
     be the cause. After repeated disconnects, each connection therefore sends only one article at a time. That continues
-    until all those articles are answered, or one of them causes a disconnect.
+    until the peer has answered as many articles as were in flight, or a single article causes a disconnect.
     """
 
     def __init__(self) -> None:

@@ -45,7 +45,11 @@ class ReplyCount(NamedTuple):
 
 
 def normalized(reply: str) -> str:
-    """Mask the parts of a reply that vary by article with `<id>`, `"..."`, `host` and `#`."""
+    """Return a peer's reply with its variable parts masked, so that similar replies can be counted together.
+
+    Message IDs become `<id>`, quoted strings other than header names become `"..."`, host names and addresses become
+    `host`, and numbers other than the reply code become `#`.
+    """
     text = reply[:_MAX_REPLY_LENGTH]
     code, rest = (text[:3], text[3:]) if text[:3].isdigit() else ("", text)
     rest = _MESSAGE_ID.sub("<id>", rest)

@@ -27,7 +27,7 @@ from forebay.outfeed.token import Token, total_size
 from forebay.spill import Kind
 
 DISCONNECT_REASON = "the connection broke at this article"
-"""Recorded in place of a reply when an article makes the peer drop the connection."""
+"""The text that is recorded as the peer's reply when an article makes the peer drop the connection."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -86,10 +86,10 @@ class Settler:
         self._context.outcomes.add(self._name, outcome.value, reply, tokens)
 
     def _without_withheld(self, tokens: list[Token]) -> list[Token]:
-        """Of the articles that were not sent for lack of a body, drop those that a Withdraw call cancelled.
+        """Drop the articles that were cancelled through the Withdraw RPC, and return the other articles.
 
-        The body of a cancelled article is left out on purpose, to stop it from being sent. Return the remaining
-        articles, whose bodies are really lost.
+        `tokens` lists articles that were not sent because they had no body. A cancelled article's body is left out on
+        purpose, to stop it from being sent. The bodies of the returned articles are really lost.
         """
         withheld, others = self._feed.withdrawals.split(tokens)
         if withheld:

@@ -65,7 +65,10 @@ class SpoolOwner(Protocol):
         """
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """Record that these articles are stored in Redis, so a restart need not read them from the feed log."""
+        """Record that these articles are stored in Redis, are no longer needed, or wait in the feed log for a retry.
+
+        Only those that wait in the feed log have to be read from it after a restart.
+        """
 
     def skip_spilled(self, seqs: set[int]) -> None:
         """Do not queue these articles when reading the feed log, because they are in the peer's Redis backlog."""
@@ -81,8 +84,8 @@ class SpoolInventory:
     def __init__(self, owner: SpoolOwner, lacks: Callable[[int], bool]) -> None:
         """Create an empty list of the articles that a scan finds in a peer's Redis streams.
 
-        `lacks` takes an article's sequence number. It returns True if the article is neither queued in memory nor in
-        flight.
+        `lacks` takes an article's sequence number. It returns True if the peer needs the article, and the article is
+        neither queued in memory nor in flight.
         """
         self.found = SeqSet()
         self.obsolete_dead_letters: list[bytes] = []
@@ -119,7 +122,7 @@ class SpoolInventory:
 
     @property
     def ahead(self) -> set[int]:
-        """Sequence numbers of the articles found in Redis that are beyond the peer's feed log read position."""
+        """Sequence numbers of the articles found in Redis that lie at or after the peer's feed log read position."""
         return {seq for seq in self._ahead if seq >= self._owner.cursor}
 
     @property
@@ -169,7 +172,7 @@ class SpoolSupervisor:
         self._redis_available = asyncio.Event()
 
     def on_redis_available(self) -> None:
-        """Retry now instead of waiting for the retry delay."""
+        """Signal that Redis is available again, so that the next attempt to lease the streams starts at once."""
         self._redis_available.set()
 
     async def run(self) -> None:

@@ -23,7 +23,7 @@ FIRST_BATCH, MAX_BATCH = 16, 1000
 The first step is small, because a backlog that stays at its size limit needs only a few articles dropped each time.
 """
 MAX_LOG_BATCHES = 20
-"""Maximum number of feed log reads in one call, which blocks the event loop."""
+"""Maximum number of batches that each trimming loop reads from the feed log, since reading blocks the event loop."""
 
 
 class TrimmedFeed(DeadLetterOwner, Protocol):
@@ -50,18 +50,18 @@ class BacklogTrimmer:
 
     def __init__(self, feed: TrimmedFeed, now: Callable[[], int]) -> None:
         self.cutoff = 0
-        """A feed log sequence number: the next trim drops all of the peer's articles before it.
+        """The feed log sequence number below which the peer's waiting articles are dropped to free disk space.
 
-        It is set to free disk space, and is otherwise 0.
+        Articles in flight are not dropped. The value is 0 when no disk space has to be freed.
         """
         self.dead_letters = DeadLetterTrimmer(feed, now)
         self._feed = feed
 
     async def trim(self) -> None:
-        """Drop articles until the peer is within its limits and any requested disk space is freed.
+        """Drop articles to bring the peer within its limits, and to free any requested disk space.
 
-        Dead letters are dropped first, then the oldest waiting articles. Call this from the task that runs
-        `Backlog.drain`. Raises `SpillError`.
+        Dead letters are dropped first, then the oldest waiting articles. If very many wait in the feed log, some are
+        left to the next call. Call this from the task that runs `Backlog.drain`. Raises `SpillError`.
         """
         feed, cutoff = self._feed, self.cutoff
         await self.dead_letters.trim(cutoff)

@@ -8,7 +8,7 @@ class CloseCause(StrEnum):
     """The cause of a connection closing or failing to open."""
 
     WANTED = "WANTED"
-    """Forebay closed the connection on purpose, and not because of an error."""
+    """Forebay closed the connection on purpose, for example because it was idle or the peer was paused."""
     CONNECT_FAILED = "CONNECT_FAILED"
     """The host is unknown or unreachable, or refused the connection."""
     CONNECTION_LOST = "CONNECTION_LOST"

@@ -85,7 +85,7 @@ class Connection(asyncio.Protocol):
         """Prepare a connection. `login` holds the AUTHINFO credentials, if any."""
         self.phase = Phase.CONNECTING
         self.close_requested = False
-        """Whether the connection is closing without an error: `close` was called, or it is idle or too old."""
+        """Whether the connection is closing on purpose: `close` was called, or it is idle or too old."""
         self.failed_internally = False
         """Whether the connection is closing because of an error in Forebay."""
         self._feed = feed
@@ -191,7 +191,7 @@ class Connection(asyncio.Protocol):
     def close(self, reason: str, grace: float = 0.0) -> None:
         """Close the connection once the peer has answered all articles, or else after `grace` seconds.
 
-        A `grace` of 0 closes it at once. Unanswered articles are requeued.
+        It closes at once if `grace` is 0 or the handshake is not complete. Unanswered articles are requeued.
         """
         if grace > 0 and self.phase in (Phase.FEEDING, Phase.QUITTING):
             self._drain_and_close(reason, self._loop.time() + grace)

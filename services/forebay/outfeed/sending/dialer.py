@@ -8,7 +8,7 @@ from functools import partial
 from forebay.runtime.network.happy_eyeballs import connect_tcp
 
 SO_MAX_PACING_RATE = 47
-"""Linux socket option that Python does not define."""
+"""Number of the Linux socket option that limits the sending rate. Python's `socket` module does not define it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,7 @@ class Outcome(Enum):
     """The result of offering an article to a peer once."""
 
     ACCEPTED = "accepted"
-    """239 or 235: the peer has the article."""
+    """The peer accepted the article (NNTP reply 239 or 235)."""
     REFUSED = "refused"
     """The peer does not want the article (NNTP reply 438 or 435)."""
     REJECTED = "rejected"
@@ -25,9 +25,15 @@ class Outcome(Enum):
     A 431 in reply to TAKETHIS, which is a server bug, is treated the same way.
     """
     DEFERRED = "deferred"
-    """431 to CHECK, 436, or 403 (a temporary server fault): offer it again later."""
+    """The peer asked for the article to be offered again later.
+
+    That is the NNTP reply 436, 403 (a temporary server fault), or 431 in answer to CHECK.
+    """
     FAILED = "failed"
-    """A non-fatal 5xx, or a code that is invalid for the command. The peer may be unable to process this article."""
+    """The peer replied with an error, which may mean that it cannot process this article.
+
+    The reply is a 5xx code that does not close the connection, or a code that is invalid for the command.
+    """
     MISSING = "missing"
     """The body is no longer stored; nothing was sent."""
 
@@ -40,9 +46,10 @@ class FeedConnection(Protocol):
 
 
 class Feed(Protocol):
-    """A connection's source of articles. Every method is called from the event loop and must not block.
+    """The interface through which an NNTP connection gets articles to send and reports their outcomes.
 
-    Each token returned by `take` comes back exactly once, through `settle` or `requeue`.
+    Every method is called from the event loop and must not block. The connection reports each article that `take`
+    returns exactly once, through either `settle` or `requeue`.
     """
 
     def take(self, limit: int) -> list[Token]:

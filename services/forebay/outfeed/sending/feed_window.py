@@ -93,7 +93,8 @@ class FeedWindow:
     def receive(self, data: bytes, now: float, send: Callable[[], None] = lambda: None) -> None:
         """Parse the peer's replies in `data`, and report the outcomes of their articles to the feed.
 
-        `send` is called before the outcomes are reported, so that the peer does not wait for the bookkeeping.
+        Unless the connection must close, `send` is called before the outcomes are reported, so that the peer does not
+        wait for the bookkeeping.
         """
         classifier = ReplyClassifier(self.nocheck, self._isolated)
         if chunk := self._lines.add(data):

@@ -34,7 +34,10 @@ RFC 3977 (section 3.1) allows 512 per command line, and AUTHINFO PASS uses 16 of
 
 @dataclass(frozen=True, slots=True)
 class Login:
-    """AUTHINFO credentials (RFC 4643). Both values have passed `argument_problem`."""
+    """The user name and password for logging in to a peer with the NNTP command AUTHINFO (RFC 4643).
+
+    Both values have already been validated with `argument_problem`.
+    """
 
     username: str
     password: Secret
@@ -90,7 +93,7 @@ class Handshake:
         self.refusal: CloseReason | None = None
         self.greeted = False
         self.awaiting = "the greeting"
-        """The step that awaits a reply, for error messages."""
+        """The name of the handshake step or command whose reply is awaited. It is used in error messages."""
         self.securing = False
         """Whether the caller must now start TLS and then call `secured`."""
         self.compresses = False

@@ -1,4 +1,4 @@
-"""The window of a non-streaming connection: one article at a time, sent with IHAVE (RFC 3977, 6.3.2)."""
+"""Sends articles one at a time with IHAVE (RFC 3977, 6.3.2), on a connection without streaming NNTP."""
 
 from collections.abc import Callable
 
@@ -25,7 +25,7 @@ class IhaveWindow:
         """
         self.nocheck = nocheck
         self.taking = True
-        """Whether the window accepts new articles. Set it to False to drain the window."""
+        """Whether new articles may be taken for sending. Set it to False to finish only the article in progress."""
         self.error: CloseReason | None = None
         """The reason that the connection must close; set by `receive` and `fill`."""
         self._feed = feed
@@ -39,7 +39,7 @@ class IhaveWindow:
 
     @property
     def capacity(self) -> int:
-        """Number of articles that the connection can start sending now: 1 if it is free, and otherwise 0."""
+        """Number of articles that the connection can take now: 1 if it is idle and not draining, and otherwise 0."""
         return 1 if self.taking and self.empty else 0
 
     @property
@@ -76,7 +76,8 @@ class IhaveWindow:
     def receive(self, data: bytes, now: float, send: Callable[[], None] = lambda: None) -> None:
         """Parse the peer's reply in `data`, and report the outcome of the article to the feed.
 
-        `send` is called before the outcome is reported, so that the peer does not have to wait for that work.
+        Unless the connection must close, `send` is called before the outcome is reported, so that the peer does not
+        have to wait for that work.
         """
         classifier = ReplyClassifier(self.nocheck, self._isolated)
         for line in split(self._lines.add(data)):

@@ -1,4 +1,7 @@
-"""No-CHECK mode: skips CHECK while a peer accepts nearly everything, based on a low-pass filter of its replies."""
+"""Decides when to send articles without first offering them with the NNTP command CHECK.
+
+CHECK is skipped while a moving average of the peer's replies shows that it accepts nearly every article.
+"""
 
 from dataclasses import dataclass
 
@@ -41,7 +44,7 @@ class NoCheckFilter:
     def accepted(self, count: int) -> None:
         """Update the peer's acceptance rate after it has accepted `count` articles in a row.
 
-        If the rate is high enough, CHECK is skipped from now on.
+        If the rate is high enough and the settings allow it, CHECK is skipped until the rate drops again.
         """
         self._value = self._length - (self._length - self._value) * self._decay**count
         if self._enabled and self._value > self._high:

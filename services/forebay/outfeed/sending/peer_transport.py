@@ -77,7 +77,10 @@ class PeerTransport:
 
     def __init__(self) -> None:
         self.wrote = False
-        """Whether anything has been written since the caller last cleared this."""
+        """Whether data has been written to the socket since the connection last reset this flag to False.
+
+        The connection uses it to tell whether received data still needs an explicit TCP ACK.
+        """
         self._transport: asyncio.Transport | None = None
         self._deflate: DeflateCodec | None = None
 

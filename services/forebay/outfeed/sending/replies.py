@@ -26,7 +26,7 @@ class Command(Enum):
     TAKETHIS = auto()
     IHAVE = auto()
     ARTICLE = auto()
-    """The article sent after a 335 reply to IHAVE."""
+    """The article text itself, which is sent after the peer has answered IHAVE with 335 (send it)."""
 
 
 WANTED = {Command.CHECK: b"238", Command.IHAVE: b"335"}
@@ -126,7 +126,10 @@ def printable(line: bytes) -> str:
 
 
 def fatal_reply(line: bytes, prefix: str = "") -> CloseReason:
-    """Return the close reason for one of `FATAL_CODES` or a negative greeting, quoting the reply."""
+    """Build the `CloseReason` for a reply that makes the connection unusable. Its message quotes the reply.
+
+    Such a reply has one of the `FATAL_CODES`, or is a greeting that refuses service.
+    """
     text = f"{prefix}{printable(line)[:200]}"
     if line[:3] == b"480":
         return CloseReason(CloseCause.AUTH_FAILED, f"the peer requires a login, see spec.auth: {text}")

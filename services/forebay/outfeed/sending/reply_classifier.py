@@ -25,9 +25,9 @@ from forebay.outfeed.sending.token_run import SentRun, TokenRun
 from forebay.outfeed.token import Token
 
 DECLINED = frozenset((b"431", b"438", b"439"))
-"""The NNTP reply codes with which a peer defers, refuses or rejects an article.
+"""The NNTP reply codes that lower a peer's acceptance rate: 431 (deferred), 438 (refused) and 439 (rejected).
 
-They lower the peer's acceptance rate, which decides whether articles are sent without a prior CHECK.
+That rate decides whether articles are sent without a prior CHECK.
 """
 ANY_ID = b"<>"
 """Replaces the message ID in an NNTP reply, so that equal replies about different articles match."""
@@ -82,7 +82,10 @@ class ReplyClassifier:
         self._groups: defaultdict[Command, dict[bytes, list[Token]]] = defaultdict(dict)
 
     def settled(self) -> Iterator[tuple[Outcome, list[Token], str]]:
-        """Yield the answered articles in groups that received the same reply, as (outcome, articles, reply text)."""
+        """Yield the articles that have an outcome, grouped by reply, as (outcome, articles, reply text).
+
+        Articles whose bodies the peer has requested are in `wanted` instead.
+        """
         for (outcome, reply), tokens in self._settled.items():
             yield outcome, tokens, printable(reply)
 
@@ -128,7 +131,8 @@ class ReplyClassifier:
     def _fatal_error(self, line: bytes, form: bytes, message_id: bytes) -> CloseReason | None:
         """Return the reason to close the connection because of this reply, or None if it can stay open.
 
-        `form` is the reply `line` without the article's message ID. The decision depends only on `form`.
+        `form` is the reply `line` with the article's message ID replaced by `ANY_ID`. The caller can reuse the decision
+        for other articles whose replies have the same `form`.
         """
         if len(form) > MAX_LINE:
             return TOO_LONG
