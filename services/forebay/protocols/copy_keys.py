@@ -27,7 +27,8 @@ def record_copies(message: pb.Message, keys: Sequence[str]) -> None:
 def copies_of(message: pb.Message) -> Sequence[str]:
     """Return the `CC` and `BCC` routing keys recorded in a message.
 
-    A header that is malformed, or was recorded for another exchange or address, yields none.
+    The result is empty if the message has no AMQP properties or no exchange. It is also empty if the header is
+    malformed, or was recorded for another exchange or address.
     """
     if COPIES_HEADER not in message.headers or not (message.amqp_properties and message.HasField("exchange")):
         return ()

@@ -10,16 +10,16 @@ MAX_NAMED_JOBS = 65_535
 WORKER_ID_BYTES = 16
 CHECKED_BYTES = 256
 YIELDED_SHARE = 0.5
-"""The final fraction of an expiring message's remaining lifetime, during which it is not reserved.
+"""The fraction of an expiring message's remaining lifetime that is left for other consumers to take it.
 
 A disconnected consumer's messages stay reserved for it. If a message would expire during the reservation, the
-reservation ends early, so that other consumers can still receive the message. The remaining lifetime is the time from
-the disconnect to the expiry. `MIN_RESERVATION_SECONDS` takes precedence over this fraction.
+reservation ends early, when this fraction of the time from the disconnect to the expiry is left.
+`MIN_RESERVATION_SECONDS` takes precedence over this fraction.
 """
 MIN_RESERVATION_SECONDS = 1.5
-"""The minimum time for which a disconnected consumer's unacknowledged messages stay reserved for it.
+"""Minimum seconds for which an expiring message stays reserved for a consumer that has disconnected.
 
-A consumer that reconnects immediately therefore keeps all of them.
+A consumer that reconnects immediately therefore keeps all of its unacknowledged messages.
 """
 
 

@@ -27,7 +27,7 @@ The value is the word `except`, followed by the pods that the client has failed 
 NO_PRIMARY = "NO_PRIMARY"
 """The error reason with which a Store pod fails a call because no primary pod is available to serve it."""
 NOT_PRIMARY = "NOT_PRIMARY"
-"""Error reason with which a mirror redirects a call."""
+"""The error reason with which a Store's mirror pod fails a call to redirect the client to the primary pod."""
 ADDRESS = "address"
 """The key of the primary pod's address in the details of a `NOT_PRIMARY` error (a redirect)."""
 POD = "pod"
@@ -64,7 +64,7 @@ A mirror that lags behind compares epochs to find out whether another primary is
 knows.
 """
 MIRRORS = "forebay-mirrors"
-"""Metadata key of the addresses of the other pods, separated by spaces."""
+"""The gRPC metadata key for the addresses of a Store's mirror pods, separated by spaces."""
 ROLE = "forebay-role"
 """The gRPC metadata key that tells a client which kind of Store pod its stream has reached.
 

@@ -1,4 +1,4 @@
-"""The conduit protocol, shared by the service and the client library. Only `transport` uses sockets or a clock.
+"""The conduit protocol, shared by the service and the client library. Only `transport` uses sockets.
 
 Begin with `node`, then read `session`, `conduits` and `declarations`. Terms:
 

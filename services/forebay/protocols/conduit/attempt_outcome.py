@@ -23,12 +23,12 @@ if TYPE_CHECKING:
 
 
 class AttemptOutcome(NamedTuple):
-    """The delivery outcome of a publisher's samples, from a given sample index onward."""
+    """The result of one attempt to publish a batch: how many samples were delivered, and whether to keep waiting."""
 
     taken: int = 0
     """Number of samples at the start of the attempt that were delivered.
 
-    The samples after them must be published again.
+    Unless `waiting` is set, the samples after them must be published again.
     """
     suspended_peer: bytes = b""
     """The ID of a suspended peer that has not acknowledged the samples, if any."""
@@ -89,10 +89,11 @@ def _owed(
 
 
 def _untaken(publisher: Publisher, owed: Sequence[tuple[Peer, Origin, Range]]) -> Iterator[int]:
-    """Yield the first index of each range of samples that only an unreachable peer could still receive.
+    """Yield the first index of each range of samples whose delivery now depends on an unreachable peer.
 
-    These are samples that all other receiving nodes have discarded. A sample that must be stored is also included once
-    all other nodes with a durable subscription have discarded it.
+    Those are the samples that all other receiving nodes have discarded. A sample that must reach a durable subscription
+    is also included once all other nodes with such a subscription have discarded it. `owed` lists the ranges that
+    unreachable peers have not acknowledged.
     """
     silent: defaultdict[Origin, set[int]] = defaultdict(set)
     for peer, origin, _ in owed:

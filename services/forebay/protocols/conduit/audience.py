@@ -14,9 +14,12 @@ NO_PEER = (
 SKIPPED_PEER = "a subscribing peer has not confirmed the resource, because it is unreachable or has refused it"
 UNRELIABLE = "the publisher is unreliable, so nothing acknowledges its samples: declare it with reliable=True"
 NO_AUDIENCE = "NO_AUDIENCE"
-"""The reason code with which the service refuses a batch because required subscribers are missing."""
+"""The reason code with which the service refuses a batch because required subscribers are missing.
+
+It is also used if the publisher is unreliable or has been removed.
+"""
 POLL_INTERVAL = 0.2
-"""Seconds between two checks of a publisher that waits for subscribers."""
+"""Seconds between checks while a publisher waits for a subscriber, or for an unreachable peer."""
 
 
 class Audience(NamedTuple):
@@ -32,22 +35,23 @@ class Audience(NamedTuple):
     That subscription would miss any samples sent now.
     """
     skipped: bool = False
-    """Whether some connected peer subscribes to the samples but would not be sent them.
+    """Whether some peer subscribes to the samples but would not be sent them.
 
-    For example, it may have refused the numeric ID of their URI.
+    For example, its session may be suspended, or it may have refused the numeric ID of their URI.
     """
     isolated: bool = False
     """Whether the node has configured peers or a multicast group, but is connected to no peer."""
     suspended_peer: bytes = b""
-    """The ID of a subscribing peer that would miss the samples because its session is suspended.
+    """The ID of a subscribing peer that would miss the samples because its session is suspended, or empty.
 
-    It is set only if every peer that would miss the samples may be ignored by a publisher that uses `skip_suspended`.
+    It is also empty if any peer that would miss the samples must be waited for even with the option `skip_suspended`.
     """
 
     def obstacle(self, *, durable: bool, skip_suspended: bool = False) -> str:
-        """Return why the publisher should wait for subscribers before it sends, or "" if it need not.
+        """Return a message that says why the publisher should wait before it sends, or "" if it need not wait.
 
-        `durable` requires a durable subscription, and `skip_suspended` ignores suspended peers.
+        With `durable`, the publisher waits until there is a durable subscription. With `skip_suspended`, it does not
+        wait for the peer in `suspended_peer`, but still waits for an unreachable durable subscription (`absent_peer`).
         """
         if self.absent_peer:
             return describe_absence(self.absent_peer)
@@ -63,7 +67,10 @@ class Audience(NamedTuple):
 
 
 def describe_suspension(peer_id: bytes, *, skip_suspended: bool = False) -> str:
-    """Return the reason for waiting for a suspended peer, with the remedy."""
+    """Return a message telling the user that publishing waits for an unreachable peer, and how to proceed.
+
+    The peer's session is suspended, and may still resume.
+    """
     problem = f"peer {peer_id.hex()} is silent, and its session is suspended"
     if skip_suspended:
         return f"{problem}: it is a gateway or the only subscriber, so start it, or replace its subscription"
@@ -74,7 +81,7 @@ def describe_suspension(peer_id: bytes, *, skip_suspended: bool = False) -> str:
 
 
 def describe_absence(peer_id: bytes) -> str:
-    """Return the reason for waiting for a peer's durable subscription, with the remedies."""
+    """Return a message telling the user that a peer's durable subscription is unreachable, and how to proceed."""
     return (
         f"the durable subscription of peer {peer_id.hex()} is unreachable: start that node, or create the subscription "
         f"on another. If it is gone for good, run `forebay conduit close {peer_id.hex()}` against the publishing node, "

@@ -1,4 +1,7 @@
-"""Tracks the publishers that are spilling samples until their transmit windows have space again."""
+"""Tracks the publishers that are waiting for space to send, and finds those that can continue.
+
+While it waits, such a publisher puts its samples into an overflow (spill) queue.
+"""
 
 from __future__ import annotations
 

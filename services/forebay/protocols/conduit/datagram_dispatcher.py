@@ -45,7 +45,10 @@ def group_into_bursts(batch: Sequence[AddressedDatagram]) -> list[tuple[Hashable
 
 
 class DatagramDispatcher:
-    """Resolves peers to addresses, and records the time of the last send to each."""
+    """Prepares outgoing datagrams for sending: looks up their addresses, and signs them if required.
+
+    It also records when each peer, and the multicast group, was last sent a datagram.
+    """
 
     def __init__(self, peers: PeerTable, group: Hashable, authenticator: Authenticator | None = None) -> None:
         """Create a dispatcher. `group` is the multicast address, or None without multicast."""

@@ -80,9 +80,9 @@ class DatagramReceiver:
         wake: Callable[[], None],
         authenticator: Authenticator | None = None,
     ) -> None:
-        """Create a receiver. With an `authenticator`, all input is verified.
+        """Create a receiver. If an `authenticator` is given, it checks the signatures of incoming datagrams.
 
-        `wake` schedules housekeeping after a session changes.
+        `wake` is called after a session changes, to make the node run its timers and act on the change.
         """
         self.malformed = 0
         """Datagrams that could not be fully decoded."""
@@ -212,7 +212,12 @@ class DatagramReceiver:
     def _receive_one(
         self, datagram: bytes, source: Hashable, now: float
     ) -> tuple[list[AddressedDatagram], Message | None]:
-        """Process any datagram. Return the replies, and its last message if it belongs to a session."""
+        """Decode and process a single datagram of any type.
+
+        Return the replies to send, and the datagram's last message. That message is None if the sender has no session,
+        if no message was decoded, or if the datagram was recognized as the peer's usual keepalive without being
+        decoded.
+        """
         peer = self._sessions.peers.by_address(source)
         if peer and datagram == peer.keepalive and peer.connected:
             # This shortcut handles all that an idle fleet sends.
@@ -242,7 +247,9 @@ class DatagramReceiver:
             self._wake()
 
     def _refuse(self, refused: Rejection, source: Hashable, now: float) -> list[AddressedDatagram]:
-        """Report a datagram that failed authentication, and return a discovery message (SCOUT) if it may help.
+        """Handle a datagram that failed authentication, and return a discovery message (SCOUT) if it may help.
+
+        The failure is reported, unless the datagram is only a replayed one.
 
         A signature covers the receiver's peer ID. A sender that has no session and a wrong signature may therefore
         still be using this node's ID from before a restart. The SCOUT tells it the new ID.

@@ -20,7 +20,7 @@ The cache needs a limit, because a device can send samples with any number of di
 MAX_LENGTH = 4096
 """Maximum length of a URI that a device's permissions can allow.
 
-No node can be configured to accept a longer URI.
+It equals the highest value that the setting `limits.uriLength` accepts.
 """
 
 
@@ -59,7 +59,7 @@ class Right:
         return all(pattern in self.patterns or self.covers(pattern) for pattern in other.patterns)
 
     def overlaps(self, uri: str) -> bool:
-        """Return whether some URI matches both `uri` and one of the patterns."""
+        """Return whether this permission allows at least one URI that the URI or pattern `uri` matches."""
         return _is_valid(uri) and any(pattern.intersects(compile_pattern(uri)) for pattern in self._compiled)
 
     def narrow(self, uri: str) -> str:
@@ -101,11 +101,11 @@ class Device:
     If they are changed, an existing session continues as long as its address is in one of the new networks.
     """
     key_id: int = field(default=0, compare=False)
-    """The key ID with which the device last signed. The node signs its replies with the same ID."""
+    """The ID of the key with which the device last signed a datagram. The node signs its replies with that ID."""
 
     @property
     def peer_id(self) -> bytes:
-        """The only peer ID that a device with a key may use."""
+        """The peer ID that this device must use if it authenticates with a key. It is the device's name as bytes."""
         return self.name.encode()
 
     def has_rights_of(self, other: Device) -> bool:

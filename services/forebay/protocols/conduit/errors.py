@@ -46,9 +46,10 @@ class NotAgreedError(ConduitError):
 
 
 class SampleTooLargeError(ConduitError, ValueError):
-    """A sample exceeds the limit that the message names.
+    """A sample exceeds a size limit. The error message says which limit.
 
-    No sample of the write was accepted, unless the error arose while the write was waiting for window space.
+    No sample of the same write was accepted, unless the error arose while the write was waiting for space in the
+    transmit window.
     """
 
     def __init__(self, size: int, limit: int, name: str) -> None:

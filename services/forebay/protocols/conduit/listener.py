@@ -1,4 +1,4 @@
-"""Callbacks from a node to its owner."""
+"""The callbacks through which a node reports events to the application that runs it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 class Listener:
-    """Base class with no-op callbacks. They are all called on the housekeeping thread."""
+    """Base class for receiving a node's events, such as a peer connecting or samples being lost.
+
+    The methods do nothing by default. They are all called on the thread that runs the node's timers (housekeeping).
+    """
 
     def peer_changed(self, event: PeerEvent) -> None:
         """Handle a peer connecting, disconnecting or reconnecting."""

@@ -22,7 +22,10 @@ MAX_SAMPLES = 4096
 The limit applies to each publisher separately.
 """
 MAX_BYTES = 1 << 20
-"""Undelivered payload bytes per writer at which backpressure starts."""
+"""Number of payload bytes that may wait for this node's own subscribers before backpressure starts.
+
+The limit applies separately to each publisher, and to each URI that is written without a publisher.
+"""
 POLL_INTERVAL = 0.01
 """Seconds before a refused sample is offered again."""
 
@@ -73,7 +76,10 @@ class Loopback:
         self._admits = admits
         self._wake = wake
         self._backlogs: dict[Hashable, _Backlog] = {}
-        """Non-empty backlogs, by writer."""
+        """The non-empty queues of samples that wait for local subscribers.
+
+        The key is the publisher, or the URI for samples that are written without one.
+        """
 
     def has_room(self, writer: Hashable) -> bool:
         """Return whether more samples from `writer` may be queued for this node's own subscribers.

@@ -55,11 +55,14 @@ MAX_OFFLOADED = 16384
 
 
 class Node:
-    """The sessions, conduits and declarations of one node.
+    """The protocol state machine of one node, with its sessions, channels and declarations. It does no I/O.
 
-    One thread writes, calls `housekeep` and collects `outgoing`. `receive` may run concurrently on any threads, so
-    neither a blocked writer nor a slow handler stops acknowledgements from freeing window space. The owner must call
-    `housekeep` at `wake_at`, which any call may change. Times are monotonic, in seconds.
+    A single thread must write samples, call `housekeep` to run the timers, and fetch the datagrams to send from
+    `outgoing`. `receive` may be called concurrently from any threads, unless the node has devices (see `admit`).
+    Acknowledgements can therefore free space in the transmit windows even while a writer is blocked or a handler is
+    slow.
+
+    Call `housekeep` at the time `wake_at`, which any method call may change. Times are monotonic, in seconds.
     """
 
     def __init__(self, settings: NodeSettings, random: Random, listener: Listener) -> None:
@@ -118,7 +121,8 @@ class Node:
     def receive_all(self, datagrams: Sequence[tuple[bytes, Hashable]], now: float) -> Iterator[list[AddressedDatagram]]:
         """Process a batch of (datagram, source address) pairs, and yield the replies to send.
 
-        This is faster than calling `receive` for each datagram.
+        This is faster than calling `receive` for each datagram. With the setting `offload_replies`, the replies are
+        queued for `housekeep` instead.
         """
         for replies in filter(None, self.datagram_receiver.receive(datagrams, now)):
             if self.settings.offload_replies:
@@ -233,7 +237,10 @@ class Node:
         self._publisher_manager.check_size(self.publisher(publisher), samples)
 
     def write_capacity(self, publisher: int, now: float) -> WriteCapacity:
-        """Return how much a publisher can write without waiting, if nothing else happens to the node before that."""
+        """Return how much a publisher can write now without waiting.
+
+        The result holds only until something else changes the node's state, such as another write.
+        """
         return self._publisher_manager.write_capacity(publisher, now)
 
     def lag(self, publisher: int) -> Obstacle | None:
@@ -293,16 +300,19 @@ class Node:
         return self._publisher_manager.loopback.obstacle(rid)
 
     def deliver_locally(self, now: float) -> None:
-        """Offer the local subscribers all samples that wait for them, ahead of housekeeping."""
+        """Offer queued samples to this node's own subscribers now, instead of at the next call of `housekeep`."""
         self._publisher_manager.loopback.flush(now)
 
     def discard_local_samples(self) -> None:
-        """Give up and report the samples that wait for local subscribers, because the node is closing."""
+        """Discard the samples that are queued for this node's own subscribers. Call this when the node is closing.
+
+        The listener is told about the reliable samples of declared publishers that no subscriber has received.
+        """
         self._publisher_manager.loopback.discard_all()
         self.report_losses()
 
     def spill_ended(self, publisher: int) -> None:
-        """Resume direct writes for a publisher whose spill queue is empty."""
+        """Let a publisher send its samples directly again, because its overflow (spill) queue is now empty."""
         self._publisher_manager.spill_ended(publisher)
 
     def flush(self, now: float) -> None:
@@ -334,7 +344,7 @@ class Node:
         self.wake()
 
     def restart_scouting(self) -> None:
-        """Start sending discovery messages to peers again.
+        """Start sending discovery messages to peers again, unless discovery is disabled.
 
         Call this when the network has become usable, because earlier discovery messages may never have left the
         machine.
@@ -357,7 +367,10 @@ class Node:
         self.wake()
 
     def connection_lost(self, address: Hashable, reason: str) -> None:
-        """Suspend or end the session at an address, if there is one, without waiting for its lease."""
+        """Suspend or end the session with the peer at `address`, because the connection to it is lost.
+
+        The node does not wait for the session's timeout (lease). Nothing happens if the address has no session.
+        """
         self.sessions.interrupt(address, reason)
         self.wake()
 
@@ -386,9 +399,10 @@ class Node:
             self.sessions.sender = None
 
     def acknowledge_all(self, now: float) -> None:
-        """Queue an acknowledgement to each peer for all samples received so far.
+        """Queue acknowledgements to each peer for the samples received so far.
 
-        Calling this before `shutdown` keeps the senders from reporting those samples as lost.
+        Calling this before `shutdown` keeps the senders from reporting those samples as lost. An acknowledgement is
+        still held back while a subscriber is storing its samples.
         """
         for peer in self.sessions.peers:
             self._outbox += self._dispatch.answers(peer, self.reception.acknowledge_all(peer, now), now)
@@ -450,7 +464,7 @@ class Node:
         return writer is not None and not writer.messages_waiting
 
     def mark(self, peer: Peer, now: float, *, unicast: bool = False) -> Barrier:
-        """Send all data that is queued for a peer, and return an object that tells when it is acknowledged.
+        """Flush the channels to a peer, and return an object that tells when their queued data is acknowledged.
 
         With `unicast`, this covers only the channel that leads to this peer alone.
         """

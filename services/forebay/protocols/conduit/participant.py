@@ -1,4 +1,7 @@
-"""Application-level API of the core: resources by URI, publishers, subscribers, queries and pulls."""
+"""The API through which an application uses a node to publish, subscribe, query and pull samples.
+
+Resources can be given by URI, and their numeric IDs are then managed automatically.
+"""
 
 from __future__ import annotations
 
@@ -37,8 +40,8 @@ if TYPE_CHECKING:
 class _Subscriber:
     """The state of a subscriber that the application has declared.
 
-    `number` identifies the underlying subscription in the `Node`. It is None if the peers have refused the definition
-    of the subscribed resource.
+    `number` identifies the underlying subscription in the `Node`. It is None if the subscriber was refused, for example
+    because the peers have refused the definition of its resource.
     """
 
     __slots__ = ("definition", "handle", "number", "rid")
@@ -88,7 +91,10 @@ class Participant:
         self._declarations.actions.run(now)
 
     def declare_selection(self, query: str, now: float, *, globally: bool = False) -> int:
-        """Bind an ID to a pattern and return it. `globally` makes it valid for all nodes. Raises `InvalidUriError`."""
+        """Assign a numeric ID to the URI pattern `query`, and return the ID. Such an ID is called a selection.
+
+        With `globally`, the ID is valid for all nodes. Raises `InvalidUriError`.
+        """
         check_uri(query, self.node.settings.max_uri)
         with self._declarations.lock:
             sid = self._declarations.own.select(query, globally=globally)
@@ -273,8 +279,8 @@ class Participant:
     ) -> int:
         """Send a query to the connected peers and return its number. `deadline` is in seconds from now.
 
-        Raises `InvalidUriError`, `TooManyQueriesError`, `NotAgreedError` if no peer supports queries, and
-        `SampleTooLargeError` if the query is too large for a peer.
+        Raises `InvalidUriError` and `TooManyQueriesError`. Raises `NotAgreedError` if there are peers to ask but none
+        supports queries, and `SampleTooLargeError` if the query is too large for a peer.
         """
         check_uri(uri, self.node.settings.max_uri)
         with self._declarations.lock:
@@ -283,10 +289,10 @@ class Participant:
         return number
 
     def pull(self, subscriber: int, now: float, limit: int | None = None) -> None:
-        """Request up to `limit` buffered samples from each peer for a subscriber.
+        """Ask each peer to send up to `limit` of the samples that it has buffered for a local subscriber.
 
-        Raises `UnknownDeclarationError`, also if a refusal has removed it.
-        Raises `NotAgreedError` if no peer supports pulls.
+        Raises `UnknownDeclarationError` if the subscriber does not exist or was refused. Raises `NotAgreedError` if
+        there are peers, but none supports pull requests.
         """
         found = self._subscriber(subscriber)
         if found.number is None:
@@ -327,7 +333,8 @@ class Participant:
     def _settle(self, subscriber: _Subscriber, definition: Definition, now: float) -> None:
         """Finish declaring a subscriber, after the peers have answered the proposed numeric ID for its URI.
 
-        If they accepted the ID, announce the subscriber to them. If they refused it, remove the subscriber.
+        If they accepted the ID, announce the subscriber to them. Remove the subscriber instead if they refused the ID,
+        or if its settings are not valid for the resource.
         """
         if self._subscribers.get(subscriber.handle) is not subscriber or subscriber.number is None:
             return

@@ -47,7 +47,10 @@ REFUSED = "the peer has refused the definition of the resource"
 
 
 class PublisherManager:
-    """All publishers of a node. `admits` may be called from any thread, the rest only from the writing thread."""
+    """Keeps a node's publishers, and passes their samples to outgoing channels, buffers and local subscribers.
+
+    `admits` may be called from any thread. Call the other methods only from the thread that writes samples.
+    """
 
     def __init__(
         self,
@@ -58,7 +61,11 @@ class PublisherManager:
         wake: Callable[[], None],
         own_id: bytes,
     ) -> None:
-        """Create the manager. `collect` gathers a conduit's outgoing datagrams, and `wake` schedules housekeeping."""
+        """Create a manager with no publishers.
+
+        The callback `collect` moves an outgoing channel's datagrams to the node's send queue. `wake` asks the node to
+        run its timers as soon as possible.
+        """
         self.loopback = Loopback(own_id, self.admits, wake)
         self._transmission = transmission
         self._declarations = declarations
@@ -163,7 +170,10 @@ class PublisherManager:
         return self._write(publisher, samples, now)
 
     def write_capacity(self, number: int, now: float) -> WriteCapacity:
-        """Return how much a publisher can write without waiting, if nothing else happens to the node before that."""
+        """Return how much a publisher can write now without waiting.
+
+        The result holds only until something else changes the node's state, such as another write.
+        """
         publisher = self._publishers.get(number)
         if publisher is None or publisher.spilling or self._routes[publisher].held:
             return WriteCapacity()
@@ -248,7 +258,7 @@ class PublisherManager:
             writer.check(publisher.encoder, samples)
 
     def spill_ended(self, number: int) -> None:
-        """Resume direct writes for a publisher whose spill queue is empty."""
+        """Let a publisher send its samples directly again, because its overflow (spill) queue is now empty."""
         publisher = self.publisher(number)
         publisher.spilling = False
         publisher.aside = 0
@@ -305,7 +315,7 @@ class PublisherManager:
         return bool(ready)
 
     def report_discards(self) -> None:
-        """Pass the discards that are not reported yet to the listener."""
+        """Pass the pending reports of discarded samples to the node's listener."""
         while self._discards:
             publisher, uri, count = self._discards.popleft()
             self._listener.samples_discarded(Discard(None if publisher.removed else publisher.number, uri, count))
@@ -317,9 +327,10 @@ class PublisherManager:
         return route.joined_at > position
 
     def _note_delayed_subscribers(self, publisher: Publisher) -> None:
-        """Record that a publisher's other subscribers are delayed by its full channels to suspended peers.
+        """Record who else is delayed when a publisher is blocked by a full channel to a suspended peer.
 
-        The transmit manager uses this to find the unreachable peers that block other subscribers.
+        The publisher's other channels and its local subscribers are noted on the blocked channel's writer. The transmit
+        manager uses this to find the unreachable peers that block other subscribers.
         """
         writers = self._writers(publisher)
         for writer in writers:
@@ -352,7 +363,7 @@ class PublisherManager:
         return self.loopback.has_room(self.publisher(number))
 
     def _can_write(self, publisher: Publisher, now: float) -> bool:
-        """Return whether a publisher can send now, or whether its writes must be queued.
+        """Return True if a publisher can send now, or False if its writes must be queued.
 
         If its subscribers have changed, this also tries to move the publisher to the channels that reach them.
         """
@@ -398,7 +409,7 @@ class PublisherManager:
     def _fan_out(self, publisher: Publisher) -> FanOut | None:
         """Return the object that writes a publisher's samples to its outgoing channels.
 
-        Return None if no other node subscribes to them.
+        Return None if no other node is to be sent the samples as soon as they are written.
         """
         fan_out = self._routes[publisher].fan_out
         subscribed = fan_out and fan_out.writers and self._declarations.route(publisher.settings) is not None
@@ -450,8 +461,8 @@ class PublisherManager:
     def _accepted(self, publisher: Publisher, samples: Sequence[bytes], fan_out: FanOut | None) -> None:
         """Do the local work for samples that a publisher has just written.
 
-        Keep them for late subscribers if required, and queue them for the subscribers on this node. If a subscribing
-        peer will not be sent them, record them as lost for that peer.
+        Keep them for late subscribers if required, and queue them for the subscribers on this node. If they are
+        reliable and a subscribing peer will not be sent them, record them as lost for that peer.
         """
         settings, rid = publisher.settings, publisher.settings.rid
         self._declarations.histories.keep(rid, samples, requested=bool(settings.history and settings.reliable))

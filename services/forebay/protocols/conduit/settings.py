@@ -36,20 +36,29 @@ class NodeSettings:
     unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_bytes=65536))
     """Settings of each peer's unicast conduit."""
     unicast_by_peer: Mapping[bytes, ConduitSettings] = field(default_factory=dict)
-    """Channel settings for individual peers, by peer ID. For those peers, they replace the default `unicast`."""
+    """Channel settings for individual peers, by peer ID. They replace `unicast` for sending to those peers."""
     authentication: Authentication | None = None
-    """If set, datagrams are signed and unauthenticated ones are rejected, except those of devices without a key."""
+    """The keys and settings for signing datagrams, or None to disable authentication.
+
+    If set, datagrams without a valid signature are rejected, except those from devices that have no key.
+    """
     reassembly_bytes: int = 8 << 20
-    """Reassembly memory per peer. No fragmented sample may be larger."""
+    """Maximum bytes of memory for reassembling one peer's fragmented samples. No such sample may be larger."""
     reassembly_seconds: float = 10.0
-    """Timeout for the next fragment of an unreliable sample. A reliable sample waits until the session ends."""
+    """Seconds to wait for the next fragment of an unreliable sample before giving the sample up.
+
+    The fragments of a reliable sample are awaited until the session ends.
+    """
     conduits_in: int = 16
     """Maximum incoming conduits per peer. Messages on higher-numbered conduits are ignored."""
     group: Hashable = None
     """Multicast address. If None, multicast conduits send one copy to each subscriber."""
     declarations: DeclarationSettings = field(default_factory=DeclarationSettings)
     offload_replies: bool = False
-    """Whether housekeeping, rather than the receive path, sends acknowledgements, retransmissions and PONGs."""
+    """Whether acknowledgements, retransmissions and PONGs are queued for the node's timer thread to send.
+
+    If False, the code that receives datagrams sends these replies itself.
+    """
 
     def __post_init__(self) -> None:
         conduits = [*self.multicast, self.unicast, *self.unicast_by_peer.values()]

@@ -15,7 +15,7 @@ T = TypeVar("T")
 class Slots(Generic[T]):
     """A container that gives each added value a small integer key, called its slot.
 
-    A new value gets the lowest free key. Iteration skips the free keys.
+    A new value gets the lowest free key.
     """
 
     def __init__(self) -> None:
@@ -38,7 +38,7 @@ class Slots(Generic[T]):
         return self._used.get(number)
 
     def used(self, number: int) -> T:
-        """Return the value in a slot. Raises `KeyError` if it is free."""
+        """Return the value with the key `number`. Raises `KeyError` if that key is free."""
         return self._used[number]
 
     def put(self, number: int, value: T) -> None:

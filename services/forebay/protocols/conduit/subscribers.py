@@ -24,7 +24,10 @@ class Delivery(NamedTuple):
 
     peer_id: bytes
     rid: int
-    """The resource or selection that was written; 0 if the peer wrote by URI."""
+    """The numeric ID of the URI or pattern that the samples were published under.
+
+    It is 0 if they carried a URI instead, or if they came from a device whose ID means another URI on this node.
+    """
     uri: str
     """The resource's URI; empty if it is undefined."""
     payloads: list[bytes]
@@ -36,8 +39,8 @@ class Handler(Protocol):
     def __call__(self, delivery: Delivery) -> int | None:
         """Receive a batch of samples, and return how many of them, from the first, were accepted.
 
-        None means that all were accepted. The remaining samples are offered again later, except that a refused
-        unreliable sample is skipped.
+        None means that all were accepted. The remaining samples are offered again later, unless the subscription has
+        ended. However, a refused unreliable sample is skipped.
         """
         ...
 
@@ -113,7 +116,10 @@ class Recipients(NamedTuple):
 
     subscriptions: Sequence[Subscription]
     rid: int
-    """The resource that was written; 0 for a write by URI."""
+    """The numeric ID of the resource that the sample was published under.
+
+    It is 0 if the sample carried a URI instead, or if it came from a device whose ID means another URI on this node.
+    """
     uri: str
     """The resource's URI; empty if it is undefined."""
 
@@ -189,8 +195,8 @@ def may_overflow(subscriptions: Sequence[Subscription]) -> bool:
 def _holding_buffers(subscriptions: Sequence[Subscription]) -> list[BufferedHandler]:
     """Return the handlers of these subscriptions, provided that each is a buffer with backpressure.
 
-    Such a handler can report its free capacity, and makes senders wait rather than overflow. If any handler cannot,
-    return an empty list.
+    Such a handler can report its free capacity, and makes senders wait rather than overflow. Return an empty list if
+    any handler is of another kind, or if any subscription has a `guard`.
     """
     handlers: list[object] = [subscription.handler for subscription in subscriptions if not subscription.guard]
     buffers = [handler for handler in handlers if isinstance(handler, BufferedHandler)]
@@ -202,8 +208,8 @@ def _give(
 ) -> int:
     """Pass a batch of samples to each subscription that is not in `taken`, and add those that accept it.
 
-    Return the largest number of samples that any subscription has accepted. Return 0 if a subscription that has not
-    ended refuses the batch.
+    Return the largest number of samples that any subscription has accepted. Stop and return 0 if a subscription that
+    has not ended refuses the batch, or if the writes in a subscription's `guard` would not fit.
     """
     count = len(delivery.payloads)
     most = 1 if taken else 0

@@ -45,7 +45,7 @@ class ThrottledWarning:
         self._next_at = -inf
 
     def record(self, samples: int, **fields: str) -> None:
-        """Count samples, and log them with the total if the interval has passed."""
+        """Add `samples` to the total, and log a warning unless one was logged in the last `WARNING_INTERVAL`."""
         self._total += samples
         now = time.monotonic()
         if now >= self._next_at:

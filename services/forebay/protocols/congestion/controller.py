@@ -5,7 +5,7 @@ the pacing rate is derived from the window.
 
 Unlike in the RFC, a lost datagram alone does not signal congestion, because radio links lose datagrams at random. After
 each round trip, the controller estimates the fraction of the window that was waiting in network queues or was lost. If
-that fraction is too large to be random loss, the controller shrinks the window by that fraction.
+that fraction is too large to be random loss, the controller shrinks the window by roughly that fraction.
 """
 
 from dataclasses import dataclass
@@ -18,7 +18,10 @@ MIN_DATAGRAMS = 4
 MAX_WINDOW = 64 << 20
 
 SLOWEST_RATE = 4000
-"""Bytes per second that a link is assumed to carry until a large datagram has been timed."""
+"""The assumed speed of a link, in bytes per second, until it has been measured with a large datagram.
+
+It is also the lower limit of the measured speed.
+"""
 TIMEOUT_MARGIN = 1.25
 SLOW_LINK_SECONDS = 0.15
 """The threshold in seconds for classifying a link as slow.
@@ -30,7 +33,7 @@ datagram in flight.
 TOLERATED_WASTE = 0.2
 """The fraction of a round trip's data that may be lost or waiting in network queues.
 
-Above this fraction, the congestion window shrinks.
+Above this fraction, the congestion window shrinks. `SPARE_DATAGRAMS` and `JITTER_SECONDS` are allowed in addition.
 """
 TOLERATED_QUEUE_SECONDS = 0.08
 """The queueing delay in seconds above which the congestion window shrinks.
@@ -50,17 +53,20 @@ JITTER_SECONDS = 0.02
 Process scheduling and delayed acknowledgements can cause this much delay.
 """
 SLOW_START_RTT_FACTOR = 1.5
-"""Multiple of the base RTT above which slow start pauses."""
+"""The factor by which the round-trip time may exceed its value without queueing before slow start pauses.
+
+`JITTER_SECONDS` is allowed in addition.
+"""
 GROWTH = 0.17
 """Controls how fast the congestion window grows.
 
-In the n-th round trip after a decrease, it grows by this many datagrams times n².
+In the n-th round trip after a decrease, it grows by this many datagrams times n², up to the limit `MAX_GROWTH`.
 """
 MAX_GROWTH = 0.33
-"""Maximum growth of the window per round trip, as a fraction of the window."""
+"""Maximum growth of the window per round trip after slow start, as a fraction of the window."""
 MAX_DECREASE = 0.5
 DRAIN_FACTOR = 0.9
-"""When the congestion window shrinks, it is set to this fraction of the path's estimated capacity.
+"""The fraction of the path's estimated capacity that the congestion window aims for when it shrinks.
 
 Staying below the capacity lets the network queue empty, so that the round-trip time without queueing can be measured.
 """
@@ -74,9 +80,10 @@ This compensates for timers that fire late.
 """
 
 LOCAL_RTT = 2 * GRANULARITY
-"""The round-trip time in seconds below which a path counts as local, and sending is not paced.
+"""The round-trip time in seconds, without queueing, below which a path can count as local.
 
-Timers are too coarse to pace such a path, so only the congestion window limits the sender.
+Timers are too coarse to pace a local path, so only the congestion window limits the sender. `LOCAL_MAX_DELAY` is the
+other condition for a local path.
 """
 LOCAL_MAX_DELAY = 0.05
 """A path counts as local, and is not paced, only while its smoothed RTT is below this many seconds.
@@ -84,9 +91,10 @@ LOCAL_MAX_DELAY = 0.05
 This limit applies even if the path's minimum RTT is very short.
 """
 LOCAL_MIN_DATAGRAMS = 32
-"""Minimum congestion window, in datagrams, on a network path with a very short round trip.
+"""The size in datagrams below which congestion does not shrink the window on a local path.
 
-Delays on such a path come from process scheduling, and do not indicate congestion.
+A local path has a very short round trip; see `LOCAL_RTT`. Its delays come from process scheduling, and do not indicate
+congestion.
 """
 
 
@@ -97,9 +105,9 @@ class Transmission:
     size: int
     sent_at: float
     serial: int
-    """Position in the order of sending."""
+    """The serial number of this transmission, which counts up with each datagram that is sent."""
     flight: int
-    """Bytes that were in flight when it was sent, including its own."""
+    """The total bytes in flight when this datagram was sent, including the datagram itself."""
 
 
 @dataclass(slots=True)
@@ -116,7 +124,10 @@ class _Round:
 
 
 class CongestionController:
-    """Decides when the next datagram may be sent to one peer. A `LossDetector` reports what became of each."""
+    """Decides when the next datagram may be sent to one peer, using a congestion window and pacing.
+
+    A `LossDetector` tells this controller whether each datagram was acknowledged or lost.
+    """
 
     def __init__(self, datagram_bytes: int = 1200, max_ack_delay: float = 0.025) -> None:
         """Create a controller for datagrams of `datagram_bytes`.
@@ -185,7 +196,10 @@ class CongestionController:
         return self.in_flight < self.window and now >= self._release_at
 
     def allowance(self, now: float) -> int:
-        """Return how many bytes may be sent now. The last datagram may exceed this."""
+        """Return how many bytes the congestion window and pacing allow sending now.
+
+        The last datagram that the caller sends may go beyond this number.
+        """
         if not self.can_send(now):
             return 0
         available = self.window - self.in_flight
@@ -199,7 +213,10 @@ class CongestionController:
         return self._release_at if self.in_flight < self.window else inf
 
     def transit_time(self, size: int) -> float:
-        """Return how long it may take until `size` bytes are acknowledged, including their transmission time."""
+        """Return how long it may take until `size` bytes are acknowledged, including their transmission time.
+
+        The result is 0 until the round-trip time has been measured.
+        """
         return self.rtt.minimum + TIMEOUT_MARGIN * size * self._byte_time if self.rtt.measured else 0.0
 
     @property
@@ -218,7 +235,10 @@ class CongestionController:
     # Reports of the loss detectors.
 
     def sent(self, size: int, now: float) -> Transmission:
-        """Record a datagram. It must later be acknowledged, lost or discarded."""
+        """Count a datagram that was just sent as in flight, and return its `Transmission` record.
+
+        The caller must later report it with `acknowledged`, `lost` or `discarded`.
+        """
         self.in_flight += size
         self._serial += 1
         if 2 * self.in_flight > self.window:

@@ -9,11 +9,15 @@ from typing import Generic, TypeVar
 from forebay.protocols.congestion.controller import TIMEOUT_MARGIN, CongestionController, Transmission
 
 MAX_PROBE_SECONDS = 2.0
-"""Limit of the timeout's backoff, so that the end of an outage is noticed soon."""
-MAX_DOUBT_SECONDS = 1.0
-"""The maximum time in seconds to wait for more acknowledgements after a timeout retransmission.
+"""The maximum seconds to which exponential backoff raises the retransmission timeout.
 
-If the earlier datagrams are acknowledged within that time, the link was only slow, and they are not declared lost.
+The limit ensures that the end of an outage is noticed soon.
+"""
+MAX_DOUBT_SECONDS = 1.0
+"""The maximum seconds to which the retransmission timeout is raised after an ambiguous acknowledgement.
+
+If a datagram is acknowledged only after a timeout retransmission, the link may just be slow. The timeout is then
+raised, so that the other datagrams in flight have time to be acknowledged before they are declared lost.
 """
 UNDERESTIMATE = 2.0
 """A round trip longer than this multiple of the smoothed RTT shows that the estimate is too low.
@@ -39,9 +43,9 @@ class LossDetector(Generic[Key]):
     def __init__(self, path: CongestionController) -> None:
         self.path = path
         self._flight: OrderedDict[Key, Transmission] = OrderedDict()
-        """The unacknowledged transmissions by key, in the order of sending."""
+        """The transmissions that are neither acknowledged nor declared lost, by key, in the order of sending."""
         self._lost: dict[Key, None] = {}
-        """Keys that await retransmission."""
+        """The keys of the datagrams that were declared lost and have not been retransmitted yet."""
         self._repeated: set[Key] = set()
         """The keys of the datagrams that were declared lost or retransmitted.
 

@@ -7,7 +7,7 @@ INITIAL_RTT = 1 / 3
 GRANULARITY = 0.001
 """Resolution of the callers' timers."""
 REORDERING_FACTOR = 9 / 8
-"""Round trips after which a datagram that a later one has overtaken counts as lost."""
+"""The age, in round-trip times, at which a datagram counts as lost if a later one was acknowledged."""
 CLOCK_DRIFT = 1e-4
 """Seconds per second by which the clocks of two hosts may diverge."""
 

@@ -12,7 +12,7 @@ class Failure(NamedTuple):
 
     notice: str
     extra: str
-    """Human-readable location and cause."""
+    """A human-readable description of where and why the message failed."""
 
 
 @dataclass(frozen=True)
@@ -26,7 +26,7 @@ class Dropped:
     recipient: str
     """The intended recipient, as `name@domain`."""
     extra: str
-    """Human-readable location and cause of the drop."""
+    """A human-readable description of where and why the message was dropped."""
 
 
 @dataclass(frozen=True)

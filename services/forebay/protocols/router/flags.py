@@ -26,7 +26,7 @@ class Flag(IntFlag):
     CONFIRM = pb.FLAG_CONFIRM
     """The sender waits for a confirmation that the recipient has handled the message.
 
-    Set by `Thread.send_confirmed`.
+    For a multicast, the confirmation shows only that a router has forwarded it. Set by `Thread.send_confirmed`.
     """
 
 

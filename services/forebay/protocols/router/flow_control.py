@@ -1,4 +1,7 @@
-"""The timers of flow control between threads. `endpoint.flow_gate` has the rules."""
+"""Timing settings for flow control, which pauses a Router thread while its recipient's queue is full.
+
+The module `endpoint.flow_gate` describes the rules.
+"""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -15,7 +18,10 @@ class FlowSettings:
     """Flow control timers, in seconds."""
 
     repeat: float = 0.05
-    """Delay before a paused sender first asks its full recipients again whether they have room. It then doubles."""
+    """Seconds that a paused sender initially waits before it asks its full recipients again if they have room.
+
+    The interval doubles after each attempt.
+    """
     max_probe_interval: float = 1.0
     """Maximum seconds between two checks in which a paused sender asks its full recipients if they have room."""
     block_limit: float = 30.0
@@ -26,8 +32,9 @@ class FlowSettings:
     handler_limit: float = field(default=DEFAULT_HANDLER_LIMIT, kw_only=True)
     """Seconds that a handler may spend on one message before it counts as stuck.
 
-    The senders that its full queue has paused are then allowed to resume. A value above the default also declares that
-    this process's handlers are slow by design, so that senders do not report them as stalled.
+    A stuck thread no longer answers the senders that its full queue has paused, so they resume after their
+    `block_limit`. A value above the default also declares that this process's handlers are slow by design, so that
+    senders do not report them as stalled.
     """
 
     if TYPE_CHECKING:

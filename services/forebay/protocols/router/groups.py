@@ -28,7 +28,7 @@ class GroupMembership:
         self._groups: dict[str, set[str]] = {}
 
     def join(self, group: str, member: str) -> bool:
-        """Add a member, and return whether it is the group's first."""
+        """Add a member to a group, and return whether the group had no members before."""
         members = self._members.setdefault(group, set())
         first = not members
         members.add(member)
@@ -36,7 +36,7 @@ class GroupMembership:
         return first
 
     def leave(self, group: str, member: str) -> bool:
-        """Remove a member, and return whether it was the group's last."""
+        """Remove a member from a group, and return whether that has left the group empty."""
         members = self._members.get(group)
         if members is None or member not in members:
             return False
@@ -98,7 +98,7 @@ class GroupFilters:
         return known is not None
 
     def drop(self, thread: str) -> list[str]:
-        """Remove a thread from all groups, and return them."""
+        """Remove a Router thread from all its groups, and return the names of those groups."""
         return [group for group in list(self._filters) if self.leave(group, thread)]
 
     def memberships(self) -> list[tuple[str, str]]:

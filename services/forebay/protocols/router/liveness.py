@@ -16,7 +16,7 @@ DEFAULT_MISSED_HEARTBEATS = 3
 It applies if the router announces no number of its own.
 """
 MIN_BYTES_PER_SECOND = 16_000
-"""The lowest transfer rate at which a connection is sure to count as alive during a large message."""
+"""The slowest transfer rate that the heartbeat timeout allows for while a large message is being received."""
 
 
 class HeartbeatTerms(NamedTuple):

@@ -28,7 +28,7 @@ It removes the flags that describe a single transmission, such as `RETRANSMITTED
 _MAX_UINT32 = 2**32 - 1
 _MIN_INT, _MAX_INT = -(2**63), 2**63 - 1
 _NAME, _BODY, _CORRELATION, _MESSAGES = 1, 2, 4, 1
-"""Protobuf field numbers."""
+"""The protobuf field numbers of a message's name, body and correlation number, and of a batch's messages."""
 _CORRELATION_TAG = tag(_CORRELATION, VARINT)
 
 
@@ -77,7 +77,10 @@ class Message:
         fields: Fields | pb.Message | None = None,
         correlation: int = 0,
     ) -> None:
-        """Create a message. `fields` may be the protobuf message that holds them, converted on first access."""
+        """Create a message.
+
+        `fields` is either the typed values themselves, or a protobuf message from which they are read on first access.
+        """
         self.head = head
         self.sequence = sequence
         self.name = name
@@ -230,7 +233,7 @@ def content_of(message: Message) -> pb.Message:
 
 
 def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> bytes:
-    """Return the `Messages` encoding of a message with fields."""
+    """Serialize one message, including its typed `fields`, as a protobuf `Messages` value."""
     data = to_protobuf(name, body, fields, correlation).SerializeToString()
     return field_header(_MESSAGES, len(data)) + data
 

@@ -68,7 +68,10 @@ class OutboxSettings:
 
 
 def timeout_ms(deadline: float, now: float) -> int:
-    """Return the `Parcel.timeout_ms` for a monotonic deadline."""
+    """Convert a monotonic deadline to the milliseconds that remain, for the field `Parcel.timeout_ms`.
+
+    The value is rounded up, and a result of 0 is replaced with -1.
+    """
     return ceil((deadline - now) * 1000) or -1
 
 
@@ -94,7 +97,7 @@ class Chunk:
         It is None until the first such acknowledgement arrives.
         """
         self.settled_from = 0
-        """The start of the range of already acknowledged sequence numbers that directly precedes this batch.
+        """Tells the recipient that the sequence numbers from this one up to this batch are already acknowledged.
 
         It is set when the batch is retransmitted, to the end of the previous batch that is still unacknowledged.
         """
@@ -219,7 +222,7 @@ class Outbox:
 
     @property
     def unresolved(self) -> int:
-        """Number of messages that have not been acknowledged as received, or still await a confirmation of handling."""
+        """A lower bound on the number of messages that await an acknowledgement or a confirmation of handling."""
         return max(self.messages + self._open_count, len(self.confirmations))
 
     def _update_full(self) -> None:

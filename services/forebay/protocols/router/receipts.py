@@ -25,6 +25,7 @@ def receipt_for(parcel: pb.Parcel, outcome: pb.Outcome, failure: Failure | None 
 def failure_of(receipt: pb.Receipt) -> Failure:
     """Return the `Failure` that a negative acknowledgement (receipt) reports.
 
-    An outcome code that this release does not recognize is reported as `OUTCOME_UNKNOWN`.
+    If the receipt names no reason, and this release does not recognize its outcome code, the reason is
+    `OUTCOME_UNKNOWN`.
     """
     return Failure(receipt.notice or DROP_NAMES.get(receipt.outcome, OUTCOME_UNKNOWN), receipt.extra)

@@ -110,7 +110,10 @@ class SequenceTracker:
     def __init__(self) -> None:
         self._sources: OrderedDict[tuple[str, int, str], SenderSequence] = OrderedDict()
         self._keys: dict[str, set[tuple[str, int, str]]] = {}
-        """The keys of `_sources` by recipient, so that ending many threads takes linear time."""
+        """For each recipient, the keys of its message streams in `_sources`.
+
+        This index avoids a scan of all streams whenever a Router thread ends.
+        """
 
     def __len__(self) -> int:
         return len(self._sources)
@@ -146,7 +149,7 @@ class SequenceTracker:
         return copy.first < (source.first_original or math.inf)
 
     def first_received(self, probe: pb.Parcel) -> int:
-        """Return the sequence number from which the recipient of `probe` has tracked its sender's messages.
+        """Return the first sequence number that the recipient of `probe` has tracked from the probe's sender.
 
         If it has tracked none, return `probe.floor`. Messages with lower numbers may have gone to a previous endpoint
         that had the recipient's name.

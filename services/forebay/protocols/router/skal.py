@@ -18,7 +18,8 @@ DROP_NO_MEMBERS = "skal-drop-no-members"
 DROP_GROUP_FULL = "skal-drop-group-full"
 """The drop reason for a broadcast that a group member missed because its queue was full.
 
-Such drops are only counted, and the sender is not told.
+It also covers broadcasts that the router had buffered for a slow member and could not deliver. Such drops are only
+counted, and the sender is not told.
 """
 DROP_DISCONNECTED = "skal-drop-disconnected"
 """The drop reason for group messages that a process missed while it was disconnected from its router.
@@ -49,7 +50,7 @@ DROP_NAMES: dict[int, str] = {
     pb.OUTCOME_SHUTDOWN: DROP_SHUTDOWN,
     pb.OUTCOME_TTL: DROP_TTL,
 }
-"""Maps each failure outcome in a delivery receipt to the drop reason that the sender is given."""
+"""Maps a failure outcome in a delivery receipt to the drop reason that applies if the receipt names none."""
 NOTICES = (
     *DROP_NAMES.values(),
     DROP_FULL,
@@ -82,7 +83,7 @@ MAX_COMMENT_LENGTH = 1000
 """Number of characters to which an alarm's comment is truncated."""
 
 DEFAULT_TTL = 4
-"""Number of routers that a message may pass."""
+"""The default hop limit: the maximum number of routers that a message may pass through."""
 CONTROL_TTL = 16
 """The hop limit for flow control signals and acknowledgements.
 

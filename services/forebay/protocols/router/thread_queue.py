@@ -124,7 +124,7 @@ class ThreadQueue(Generic[I, M]):
 
     @property
     def fill(self) -> float:
-        """The queue's contents as a fraction of the limits at which senders pause."""
+        """How full the queue is, by message count or by bytes, whichever is higher. At 1.0, senders are paused."""
         return max(len(self) / self._high, self._direct.size(len(self)) / self._limits.high_bytes)
 
     @property

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Message
 
 MAX_HANDSHAKES = 4
-"""Maximum number of addresses at which one device with a key can be opening a session."""
+"""Maximum number of source addresses from which one device with a key may have handshakes in progress."""
 DEVICE_MESSAGES = frozenset({Scout, Hello, Open, Accept, Close, KeepAlive, Ping})
 """The session messages that a device may send.
 
@@ -83,8 +83,8 @@ class Gate:
     def enter(self, source: Hashable, sender: Device | None) -> bool:
         """Return whether an authenticated sender may use the network address `source`.
 
-        If another sender has a session at that address, the answer is usually no. A sender with a stronger proof of
-        identity may take over the address, which ends that session.
+        If another sender has a session at that address, the result is False unless `sender` may take over the address,
+        for example because it has stronger credentials. A takeover ends the other session.
         """
         peer = self._peers.by_address(source)
         if peer is not None and peer.device is sender:
@@ -96,7 +96,10 @@ class Gate:
         return True
 
     def admits(self, message: Message, source: Hashable, sender: Device | None) -> bool:
-        """Return whether a sender may send a session message, judging by its type and its claimed peer ID."""
+        """Return whether a sender may send a session message, judging by its type and its claimed peer ID.
+
+        If the sender may take over that ID from another sender's session, that session is ended.
+        """
         if sender and type(message) not in DEVICE_MESSAGES:
             return False
         peer_id = claimed_id(message)

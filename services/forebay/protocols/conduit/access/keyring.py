@@ -43,10 +43,10 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Message
 
 MAX_STREAMS = 64
-"""Maximum number of recent starts of one device that replay detection tracks.
+"""Maximum number of recent restarts of one device for which replayed datagrams can be detected.
 
-Each start of a device begins a new stream of timestamps, which is remembered for the allowed clock skew. The limit is
-per device, so a device that restarts too often locks out only itself.
+Each time that a device starts, it begins a new stream of timestamps, which is remembered for the allowed clock skew.
+The limit is per device, so a device that restarts too often locks out only itself.
 """
 MAX_CLAIM_BYTES = 1024
 """Number of bytes at the start of a signed datagram's content to search for the sender's peer ID.
@@ -79,7 +79,7 @@ class Account:
         They stay the same until the device restarts, so they help to find the key for its next datagram.
         """
         self.addresses: deque[Hashable] = deque()
-        """The device's latest source addresses, including that of its session."""
+        """The device's latest source addresses, including that of its session. Empty for a device without a key."""
 
 
 class Keyring:
@@ -98,11 +98,10 @@ class Keyring:
         self._keyless: list[Device] = []
 
     def replace(self, devices: Sequence[Device]) -> dict[Account, Device]:
-        """Replace the list of devices that may connect.
+        """Replace the list of devices that may connect, and return those whose permissions changed without a loss.
 
-        The result covers the devices that changed without losing a permission. It maps the account of each to a copy of
-        the device from before the change. A device whose name and key are unchanged keeps its state for detecting
-        replayed datagrams.
+        The result maps each such device's `Account` to a copy of the device from before the change. A device whose name
+        and key are unchanged keeps its state for detecting replayed datagrams.
         """
         widened: dict[Account, Device] = {}
         before, self._accounts = self._accounts, {}

@@ -28,10 +28,10 @@ class AckHolds:
         self.delivering: tuple[bytes, int] | None = None
         """The peer ID and channel number of the reliable samples that are currently being passed to subscribers."""
         self._held: dict[tuple[bytes, int], dict[Hold, tuple[Peer, Acknowledgement] | None]] = {}
-        """The unfinished storage writes of subscribers, in order, by peer ID and channel number.
+        """The holds that delay acknowledgements, in the order taken, keyed by peer ID and channel number.
 
-        Each write is mapped to the acknowledgement to send when it finishes, if there is one. Entries are kept even if
-        the peer's session ends.
+        Each `Hold` stands for samples that a subscriber is storing. It maps to the acknowledgement to send once it is
+        released, if there is one. Entries are kept even if the peer's session ends.
         """
 
     def take(self, hold: Hold) -> None:

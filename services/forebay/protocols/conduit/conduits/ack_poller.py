@@ -1,4 +1,7 @@
-"""Decides when a sender asks for acknowledgements. A receiver normally sends one only if asked or after a gap."""
+"""Decides when a sender asks its receivers for acknowledgements.
+
+A receiver normally acknowledges samples only when it is asked to, or when it notices that some are missing.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +15,15 @@ if TYPE_CHECKING:
 REQUESTS_PER_WINDOW = 4
 """How often the sender asks for an acknowledgement per transmit window (`window_bytes`) of data."""
 MAX_REQUEST_DELAY = 0.010
-"""Seconds after which a sender with more data asks for an acknowledgement again.
+"""Seconds after a request for an acknowledgement from which the next data datagram carries a new request.
 
 The value is below the retransmission timeout.
 """
 ROUND_TRIPS = 1.5
-"""Number of round trips without an acknowledgement after which the sender asks for one with a SYNCH message."""
+"""Number of round trips that the sender waits for a requested acknowledgement before it asks again.
+
+It asks with a SYNCH message. The wait is at least `synch_interval`, and grows with each unanswered request.
+"""
 MAX_DOUBLINGS = 20
 
 
@@ -46,7 +52,10 @@ class AckPoller:
         """Bytes sent since an acknowledgement was last requested."""
         self._asked_at = self._sent_at = self._first_request = -inf
         self._quiet_since = inf
-        """Time of the last acknowledgement that made progress, or of the last SYNCH (a request for one)."""
+        """Time from which the wait for the next SYNCH (a request for an acknowledgement) is measured.
+
+        It is reset by a SYNCH, by an acknowledgement that makes progress, and when an idle channel starts sending.
+        """
         self._doublings = 0
 
     @property
@@ -85,8 +94,9 @@ class AckPoller:
     def answered(self, now: float) -> None:
         """Estimate the round-trip time from an incoming acknowledgement, if it has not been measured yet.
 
-        The estimate is the time since the first request for an acknowledgement. This fallback is needed under heavy
-        loss. Every acknowledgement then covers a retransmitted datagram, from which no round trip can be measured.
+        The estimate is the time since the first request for an acknowledgement, and is used only if it is shorter than
+        the assumed round-trip time. This fallback is needed under heavy loss. Every acknowledgement then covers a
+        retransmitted datagram, from which no round trip can be measured.
         """
         rtt = self._path.rtt
         if not rtt.measured and 0 < now - self._first_request < rtt.smoothed:
@@ -95,7 +105,7 @@ class AckPoller:
     def progressed(self, now: float) -> None:
         """Reset the backoff of acknowledgement requests.
 
-        Call it after an acknowledgement, or when an idle channel starts sending.
+        Call it after an acknowledgement that covers new samples, or when an idle channel starts sending.
         """
         self._quiet_since, self._doublings = now, 0
 

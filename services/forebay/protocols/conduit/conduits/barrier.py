@@ -44,21 +44,22 @@ class Barrier:
 
     @property
     def conduits(self) -> list[TransmitConduit]:
-        """The conduits that the barrier waits for."""
+        """The outgoing channels whose data this barrier is waiting to have acknowledged."""
         return [*self._waiting, *self._ends]
 
     def passed(self) -> bool:
         """Return whether the wait is over for all data that was written before this barrier was created.
 
-        It is over once every receiver has acknowledged that data or lost its session.
+        It is over once every awaited receiver has acknowledged that data or left the channel.
         """
         self._locate()
         return not self._waiting and all(self._acknowledged(conduit, end) for conduit, end in self._ends.items())
 
     def obstacle(self) -> Obstacle | None:
-        """Return what the caller must wait for next, or None if all data before the barrier is acknowledged.
+        """Return an object to wait on until the data written before the barrier is acknowledged, or None if it is.
 
-        Do not call this on a barrier that was created with the `peer` argument.
+        The object stands for the next step only, so call this again after the wait. Do not call this on a barrier that
+        was created with the `peer` argument.
         """
         self._locate()
         for writes in self._waiting.values():

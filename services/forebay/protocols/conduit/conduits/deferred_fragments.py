@@ -17,11 +17,14 @@ from forebay.protocols.conduit.wire.messages import Data, Fragment, FragmentRun,
 
 @dataclass(slots=True)
 class DeferredFragment:
-    """A placeholder in the transmit window for any fragment of one sample, encoded only when it is sent."""
+    """A placeholder that stands for a fragment of a large sample in the transmit window.
+
+    The fragment is encoded only when it is sent. One placeholder object can stand for several fragments of its sample.
+    """
 
     sample: Data | WriteData
     numbers: range
-    """The unwrapped sequence numbers of all fragments of the sample."""
+    """The sequence numbers of all fragments of the sample. Unlike those on the wire, they do not wrap around."""
     mask: int
     chunk_size: int
     size: int
@@ -31,7 +34,10 @@ class DeferredFragment:
         return self.size
 
     def encode(self, first: int, stop: int, *, ask: bool = False) -> bytes:
-        """Return one message for the fragments from `first` up to `stop`. `ask` requests an acknowledgement."""
+        """Encode the fragments with the sequence numbers from `first` up to `stop` as one message.
+
+        If `ask` is true, the message requests an acknowledgement.
+        """
         start, size = self.numbers.start, self.chunk_size
         payload = self.sample.payload[(first - start) * size : (stop - start) * size]
         chunks = self.sample._replace(s=ask or self.sample.s, number=first & self.mask, payload=payload)

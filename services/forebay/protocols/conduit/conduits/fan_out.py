@@ -49,7 +49,10 @@ class FanOut:
         self.origin = origin
 
     def check(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
-        """Return whether any item needs fragmentation. Raises `SampleTooLargeError` if one cannot be sent at all."""
+        """Return whether any of these samples or messages may have to be split into fragments on some channel.
+
+        Raises `SampleTooLargeError` if one cannot be sent at all.
+        """
         large = False
         for writer in self.writers:
             large |= writer.check(self._aliases.get(writer, encoder), items)
@@ -77,7 +80,11 @@ class FanOut:
     def write(
         self, encoder: ItemEncoder[T], items: Sequence[T], now: float, deadline: float = inf, *, reliable: bool
     ) -> Write:
-        """Write items. Reliable ones wait for window space. Raises `SampleTooLargeError`, `WindowFullError`."""
+        """Write samples or messages to all of the outgoing channels, and return a `Write` that tracks the progress.
+
+        Reliable items that do not fit into a transmit window wait for space until `deadline`. Raises
+        `SampleTooLargeError`, or `WindowFullError` if too many writes are already waiting.
+        """
         large, writers, publisher = self.check(encoder, items), self.writers, self.origin.publisher
         if reliable:
             for writer in writers:

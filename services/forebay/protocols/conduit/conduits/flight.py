@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from forebay.protocols.congestion import CongestionController
 
 Span = tuple[int, int]
-"""Unwrapped sequence numbers, from the first up to but excluding the second."""
+"""A half-open range of sequence numbers, as (first, stop). Unlike on the wire, they do not wrap around."""
 
 
 class Flight:
@@ -103,7 +103,7 @@ class Flight:
         self._detector.declare_lost(keys, now)
 
     def next_lost(self, now: float) -> Span | None:
-        """Return a datagram to retransmit now, or None."""
+        """Return the range of sequence numbers of a lost datagram that should be retransmitted now, or None."""
         if self._runs and now >= self.due:
             self._split_runs()
         first = self._detector.next_lost(now) if self._firsts else None

@@ -88,7 +88,10 @@ class Fragmenter:
         self._series = None
 
     def is_large(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
-        """Return whether any item may be fragmented. Raises `SampleTooLargeError` if one cannot be sent at all."""
+        """Return whether any item exceeds the preferred datagram size, and so may have to be split into fragments.
+
+        Raises `SampleTooLargeError` if one cannot be sent at all.
+        """
         size = encoder.largest(items, self._numbers.nbytes)
         if size <= self._preferred:
             return False
@@ -116,7 +119,7 @@ class Fragmenter:
         """Start splitting a sample into fragments, the first of which gets the sequence number `first`.
 
         With `deferred`, the fragments are encoded only when they are sent, so that several can be combined into one
-        message.
+        message. The option is ignored if the fragments are smaller than `MIN_RUN_CHUNK_BYTES`.
         """
         chunk_size, overhead = self._sizes(message)
         if deferred and chunk_size >= MIN_RUN_CHUNK_BYTES:

@@ -31,11 +31,14 @@ class ItemEncoder(Protocol[T_contra]):
     """
 
     def encode(self, first: int, numbers: SequenceSpace, items: Sequence[T_contra]) -> list[bytes]:
-        """Return one message per item, numbered from the unwrapped number `first`."""
+        """Encode each item as a wire message, with consecutive sequence numbers starting at `first`.
+
+        `first` is an unbounded number. `numbers` defines where sequence numbers wrap around on the wire.
+        """
         ...
 
     def largest(self, items: Sequence[T_contra], number: int) -> int:
-        """Return the largest encoded size of any item, if a sequence number takes `number` bytes."""
+        """Return the encoded size in bytes of the largest item. `number` is the size of a sequence number in bytes."""
         ...
 
     def message(self, item: T_contra) -> Data | WriteData | None:

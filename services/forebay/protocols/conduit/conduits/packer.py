@@ -27,7 +27,7 @@ class Packer:
         A sample waits at most `budget` seconds for more samples to fill its datagram.
         """
         self.full: list[bytes] = []
-        """Completed datagrams, which the sender removes."""
+        """The datagrams that are ready to send. The caller removes them from this list when it sends them."""
         self.due = inf
         """Time at which the partly filled datagram must be sent, or infinity if there is none."""
         self._marker = marker
@@ -67,7 +67,7 @@ class Packer:
             self._sent_at = now
 
     def close(self) -> None:
-        """Complete the open datagram, unless it is empty."""
+        """Add the partly filled datagram, if there is one, to `full`, the list of datagrams that are ready to send."""
         if self._parts:
             self.full.append(self._marker + b"".join(self._parts))
         self._parts, self._size, self.due = [], len(self._marker), inf

@@ -47,12 +47,16 @@ class PublisherSettings:
     rid: int
     """Resource or selection ID."""
     conduit: int = 0
-    """Conduit ID: 0 or greater for a multicast conduit, -index - 1 for the unicast conduit of a peer."""
+    """ID of the channel (conduit) on which the publisher sends.
+
+    An ID of 0 or greater selects a multicast channel. The ID `-i - 1` selects the unicast channel of the peer with the
+    index `i` in the peer table.
+    """
     reliable: bool = True
     """If False, samples are not acknowledged and may be lost."""
     congestion: Congestion = Congestion.BLOCK
     deadline: float = inf
-    """Seconds that samples wait for window space, with BLOCK."""
+    """Maximum seconds that samples wait for space in the transmit window under the policy `Congestion.BLOCK`."""
     switching: bool = False
     """Whether to send on a peer's unicast channel instead of `conduit` while only that peer subscribes."""
     history: int = 0
@@ -104,25 +108,31 @@ class Publisher:
         New samples must then go to that queue too, so that they stay in order.
         """
         self.written = 0
-        """Number of samples sent."""
+        """Number of samples written to the outgoing channels that lead to subscribing peers."""
         self.dropped = 0
-        """Number of samples dropped under the DROP policy, or spilled and then found too large for a new peer."""
+        """Number of samples that the publisher dropped instead of sending them.
+
+        Under the DROP policy, a sample is dropped if the transmit window or a local subscriber's queue is full. A
+        sample is also dropped if it waited in the overflow queue, and then proved too large for a peer that joined
+        meanwhile.
+        """
         self.spilled = 0
         """Number of samples spilled under the SPILL policy."""
         self.expired = 0
-        """Number of samples whose deadline passed under the BLOCK policy."""
+        """Number of samples whose deadline passed while they waited for space in a transmit window (BLOCK policy)."""
         self.lost = 0
-        """Number of samples that were still unacknowledged when a subscriber's session ended.
+        """Number of reliable samples that were reported as lost for a subscribing peer.
 
-        A sample that several subscribers missed is counted once for each of them.
+        For example, the peer's session ended before it acknowledged them, or they could not be sent to it. A sample
+        that several peers missed can be counted once for each of them.
         """
         self.position = 0
         """The index of the next sample. Samples are numbered as they are sent to their subscribers."""
         self.doubtful_until = 0
-        """The index of the first sample that was written after this publisher's latest reported loss.
+        """The sample index below which this publisher's samples may have been lost.
 
-        Any earlier sample may be among the lost ones. A loss does not change this value if the samples were never sent
-        to the peer, and the option `skip_suspended` allows ignoring that peer.
+        It is the index of the first sample written after the latest reported loss. A loss does not change this value if
+        the samples were never sent to the peer, and the option `skip_suspended` allows ignoring that peer.
         """
         self.aside = 0
         """Number of this publisher's samples that wait in the spill (overflow) queue.
@@ -175,7 +185,7 @@ class Publisher:
     def congested(
         self, write: Write, rest: Sequence[bytes], conduit: int, spill: Callable[[Sequence[bytes]], None]
     ) -> None:
-        """Spill, drop or refuse the samples `rest`, which did not fit into the transmit window.
+        """Spill, drop or refuse the samples `rest`, for which a transmit window or a local subscriber has no room.
 
         The publisher's congestion policy decides. Raises `WindowFullError` to refuse them.
         """
@@ -229,7 +239,10 @@ class Write:
         self.unmatched = 0
         """Number of written items that had no subscriber."""
         self.written = 0
-        """Number of leading items that were sent."""
+        """Number of this write's samples or messages that have been accepted for sending, counted from the first.
+
+        Samples that needed no sending, because no peer subscribes to them, count too.
+        """
         self.dropped = 0
         self.spilled = 0
         self.expired = 0
@@ -279,12 +292,12 @@ class Write:
             self.finish()
 
     def drop(self) -> None:
-        """Count the pending items as dropped and complete the write."""
+        """Finish this write without sending the items that are still waiting, and count those as dropped."""
         self.dropped += self.pending
         self.finish()
 
     def expire(self) -> None:
-        """Give up this write because it has waited too long. Its unsent samples are counted as expired."""
+        """Finish this write, and count any items that are still waiting as expired."""
         self.expired += self.pending
         self.finish()
 

@@ -98,7 +98,8 @@ class PublisherRoute:
     def note_subscribers(self, subscriptions: frozenset[int], position: int) -> None:
         """Record which subscriptions currently receive the publisher's samples.
 
-        `position` is the index of the publisher's next sample. If any subscription is new, it is stored in `joined_at`.
+        `position` is the index of the publisher's next sample. If any subscription is new, `joined_at` is set to
+        `position`.
         """
         if subscriptions is not self._subscriptions:
             if not subscriptions <= self._subscriptions:
@@ -106,7 +107,7 @@ class PublisherRoute:
             self._subscriptions = subscriptions
 
     def used(self, write: Write | None) -> None:
-        """Record `write` as the publisher's latest write on its current channels."""
+        """Record that the publisher has written to its current channels. A given `write` becomes its latest write."""
         self.last = write or self.last
         if self._marks:
             self._marks.clear()

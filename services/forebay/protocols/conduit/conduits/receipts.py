@@ -26,9 +26,9 @@ Each record says which samples a departing subscriber has missed.
 
 
 class DeliveryLoss(NamedTuple):
-    """Reliable samples that a subscriber had not confirmed when it closed or its session ended.
+    """Reliable samples that a subscriber may have missed, for example because its session ended.
 
-    Some may have arrived.
+    The subscriber has not confirmed them, but some may have arrived.
     """
 
     publisher: int | None
@@ -93,9 +93,10 @@ class OriginLog:
         self._runs: deque[_Run] = deque()
 
     def add(self, origin: Origin, first: int, stop: int, position: int = 0, *, fragmented: bool = False) -> None:
-        """Record which publisher wrote a range of sequence numbers.
+        """Record that the samples with the sequence numbers from `first` up to `stop` come from `origin`.
 
-        `position` is the publisher's index of the first sample.
+        `position` is the index of the first of them among all samples of their publisher. `fragmented` means that the
+        sequence numbers are the fragments of one sample.
         """
         last = self._runs[-1] if self._runs else None
         if (
@@ -115,9 +116,10 @@ class OriginLog:
             tally.add(peer, *positions)
 
     def give_up(self, peer: int, first: int, stop: int) -> Counter[Origin]:
-        """Record that a closing peer abandoned a range of sequence numbers.
+        """Record that a peer that is shutting down has abandoned a range of sequence numbers.
 
-        Return the lost samples of each publisher.
+        Return, for each `Origin`, how many of those samples are now lost because every receiving node has abandoned
+        them.
         """
         lost: Counter[Origin] = Counter()
         for origin, tally, positions in self._tallied(peer, first, stop):
@@ -187,9 +189,9 @@ class OriginLog:
     def _note_forfeit(self, peer: int, first: int) -> None:
         """Record that a peer will never acknowledge the samples from the sequence number `first` onward.
 
-        If the latest record is for the same peer and reaches `first`, it is extended. A peer that is shutting down
-        gives up its samples in many small steps. A separate record for each step could push its first one out of the
-        bounded list.
+        If the latest entry in `forfeited` is for the same peer and reaches `first`, that entry is extended. A peer that
+        is shutting down gives up its samples in many small steps. With an entry for each step, the earliest ones could
+        be pushed out of `forfeited`, whose length is limited.
         """
         if self.forfeited:
             last_peer, last_first, last_stop = self.forfeited[-1]

@@ -25,17 +25,21 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Acknowledgement
 
 MASK_BITS = 32
-"""Maximum number of samples that one retransmission request names in addition to the first."""
-RESYNC_AFTER_SYNCHS = 5
-"""Number of consecutive mismatches after which a receiver adopts the sender's sequence numbers.
+"""Number of bits in the bitmap of a retransmission request.
 
-A mismatch is a status message (SYNCH) from the sender whose numbers contradict what has been received.
+A request names the first missing sample, and each bit can request one of the samples that follow it.
+"""
+RESYNC_AFTER_SYNCHS = 5
+"""Minimum number of consecutive mismatches before a receiver adopts the sender's sequence numbers.
+
+A mismatch is a status message (SYNCH) from the sender whose numbers contradict what has been received. The mismatches
+must also last for `RESYNC_AFTER_SECONDS`.
 """
 RESYNC_AFTER_SECONDS = 0.5
 """Minimum seconds of mismatches after which a receiver adopts the sender's sequence numbers.
 
-A mismatch is a status message (SYNCH) from the sender whose numbers contradict what has been received. No datagram
-stays in the network this long, so a delayed SYNCH cannot trigger the change.
+A mismatch is a status message (SYNCH) from the sender whose numbers contradict what has been received. The wait keeps a
+few delayed SYNCH messages from triggering the change.
 """
 DECLARE_BYTES = GROWN_WINDOW_BYTES // DEFAULT_REORDER_SAMPLES
 """The size in bytes that is assumed for a DECLARE message in the buffer of out-of-order messages.
@@ -49,7 +53,7 @@ class Numbered(Protocol):
 
     @property
     def number(self) -> int:
-        """The wrapped sequence number."""
+        """The message's sequence number as it appears on the wire, where it wraps around."""
         ...
 
 
@@ -62,7 +66,10 @@ class AckReply(NamedTuple):
     number: int
     """First sequence number not received."""
     mask: int | None
-    """Bitmap of the requested samples: `number`, and `number + 1 + i` for each set bit i. None requests nothing."""
+    """Bitmap of the samples to retransmit, or None if no retransmission is requested.
+
+    Any value other than None requests the sample `number`. Each set bit `i` also requests the sample `number + 1 + i`.
+    """
 
 
 class ReceiveConduit:
@@ -113,11 +120,11 @@ class ReceiveConduit:
         """Create the receiving end of a channel.
 
         At most `max_held` samples and `max_bytes` bytes are buffered while an earlier sample is missing. `round_trip`
-        is the minimum number of seconds between two requests to retransmit the same sample.
+        is the minimum number of seconds before `answer` repeats a retransmission request.
         """
         self.busy = Lock()
         self.synched = False
-        """Whether the sender has announced its first sequence number with a SYNCH.
+        """Whether the sender's first sequence number is known, normally from its status message (SYNCH).
 
         Reliable samples are ignored until then.
         """
@@ -131,7 +138,7 @@ class ReceiveConduit:
         self.lost = 0
         """Samples that never arrived and that the sender no longer has."""
         self.resynchronized = 0
-        """Number of resynchronizations."""
+        """Number of times that this receiver adopted the sender's sequence numbers after a lasting mismatch."""
         self.refused = False
         """Whether delivery on this channel is stalled because a local subscriber refused the next sample."""
         self.taken: set[int] = set()
@@ -174,9 +181,10 @@ class ReceiveConduit:
         self._mismatch_since = 0.0
         self._unreliable: int | None = None
         self._seen: int | None = None
-        """The sequence number after the last sample received before the channel was last synchronized.
+        """The sequence number that this receiver had reached before it last adopted the sender's numbering, or None.
 
-        It may come from the peer's previous session. It serves to skip samples that the sender repeats.
+        It is one past the last sample received until then, possibly in the peer's previous session. It is used to skip
+        samples that the sender repeats.
         """
         self._started: int | None = None
         """The sequence number at which the channel was last started or resynchronized."""
@@ -188,7 +196,7 @@ class ReceiveConduit:
 
     @property
     def mask(self) -> int:
-        """The largest sequence number."""
+        """The largest sequence number before they wrap around to 0. It also serves as the bit mask for wrapping."""
         return self._numbers.mask
 
     def successor(self) -> ReceiveConduit:
@@ -210,7 +218,10 @@ class ReceiveConduit:
             self._seen = None
 
     def has_reached(self, number: int) -> bool:
-        """Return whether everything before `number` was received, or the conduit is not synchronized yet."""
+        """Return whether all samples with sequence numbers before `number` have been delivered.
+
+        The result is also True while the sender's first sequence number is still unknown.
+        """
         return not self.synched or self._numbers.distance(number, self.expected) <= 0
 
     def arrive(self, samples: Sequence[T]) -> list[T]:
@@ -236,10 +247,7 @@ class ReceiveConduit:
         return ready
 
     def continues(self, number: int) -> bool:
-        """Return whether the channel has delivered exactly the samples up to the sequence number `number`.
-
-        The result is False if any out-of-order sample is buffered.
-        """
+        """Return whether `number` is the sequence number of the last delivered sample, and no later one is buffered."""
         return self.synched and not self._held and self.expected == (number + 1) & self._numbers.mask
 
     def arrive_in_order(self, count: int) -> None:
@@ -354,8 +362,8 @@ class ReceiveConduit:
         the sender's status message.
 
         A sample that a subscriber refused is requested again only in answer to a SYNCH. The sender sends those with
-        backoff, which slows down the retries. A missing sample is not requested twice within one round trip (the longer
-        of the configured one and `round_trip`). The second request is postponed until `nack_due`.
+        backoff, which slows down the retries. While the first missing sample stays the same, a request is not repeated
+        within one round trip (the longer of the configured one and `round_trip`). It is postponed until `nack_due`.
         """
         if not self.synched:
             return None
@@ -371,7 +379,8 @@ class ReceiveConduit:
     def selective_answer(self, conduit: int, *, asked: bool, synch: bool = False) -> SelectiveAck | None:
         """Return the selective acknowledgement (SACK) to send now, or None if none is needed.
 
-        One is needed if the sender has `asked` for it, or if a sample is missing or was refused by a subscriber.
+        One is needed if the sender has `asked` for it, or if a sample is missing or was refused by a subscriber. None
+        is sent before the sender's first sequence number is known.
         """
         if not self.synched or not (asked or self.missing):
             return None

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 
 
 class MessageSink(Protocol):
-    """What the receive path needs from the code that manages declarations, such as finding a sample's subscribers."""
+    """The interface through which received messages reach the code that manages declarations and subscriptions."""
 
     def recipients(self, peer: Peer, sample: Data | WriteData) -> Recipients:
         """Return the local subscribers of a sample."""
@@ -69,7 +69,10 @@ class MessageSink(Protocol):
 
 
 class ReceiveManager:
-    """The incoming conduits, by peer and conduit number. They are created on first use."""
+    """Receives messages on all incoming channels, passes them to subscribers, and builds the acknowledgements.
+
+    It keeps a `ReceiveConduit` for each peer and channel number, which is created on first use.
+    """
 
     def __init__(
         self,
@@ -78,12 +81,16 @@ class ReceiveManager:
         admits: Callable[[Guard], bool],
         report: Report = lambda *_: None,
     ) -> None:
-        """Create the manager.
+        """Create the receiver for all incoming channels of a node.
 
-        `admits` returns whether the writes that a subscriber will make fit into the transmit windows.
+        A subscriber may publish samples of its own when it receives one. The callback `admits` returns whether those
+        writes would fit into the transmit windows.
         """
         self.ignored = 0
-        """Number of messages ignored because their conduit number is too high."""
+        """Number of messages ignored because their channel number is too high.
+
+        Messages that are processed together count once.
+        """
         self.refused = 0
         """Number of refusals by subscribers. Reliable samples that are refused together count once."""
         self.is_closing = False
@@ -96,9 +103,9 @@ class ReceiveManager:
         self.holds = AckHolds()
         self.withdrawals = Withdrawals()
         self.discards: deque[Discard] = deque()
-        """A queue of reports about received samples that no local subscriber got.
+        """Pending reports about received samples that were discarded because no local subscriber got them.
 
-        Their senders cannot be told of this, so this node has to report it itself.
+        This node makes these reports itself, because the samples' senders do not support discard reports.
         """
         self._settings = settings
         self._declarations = declarations
@@ -424,7 +431,7 @@ class ReceiveManager:
     def _deliver_samples(
         self, peer: Peer, conduit: ReceiveConduit, like: Data | WriteData, payloads: list[bytes], taken: set[int]
     ) -> int:
-        """Pass a peer's samples to the local subscribers, and return how many of them are finished with.
+        """Pass a peer's samples to the local subscribers, and return how many were accepted or discarded.
 
         The remaining samples were refused, and must be offered again later. `like` is a sample message that gives the
         resource ID or URI of all `payloads`, and says whether they are reliable.

@@ -18,7 +18,10 @@ class SequenceSpace:
         """Maximum encoded size of a sequence number."""
 
     def distance(self, number: int, origin: int) -> int:
-        """Return how far `number` is ahead of `origin`, negative if it is behind. Either may be wrapped."""
+        """Return how far the sequence number `number` is ahead of `origin`, or a negative value if it is behind.
+
+        The result is correct across a wraparound. Each argument may be a number from the wire or an unbounded one.
+        """
         return ((number - origin + self.half) & self.mask) - self.half
 
     def after(self, number: int, origin: int) -> int:

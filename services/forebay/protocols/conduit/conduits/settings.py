@@ -65,8 +65,8 @@ class ConduitSettings:
     mtu: int = DEFAULT_MTU
     """Maximum datagram size in bytes.
 
-    Datagrams are normally filled only up to `fill_bytes`. A larger one is sent only for a message that cannot be split
-    into fragments.
+    Datagrams are normally filled only up to `fill_bytes`. A larger one is sent for a message that cannot be split into
+    fragments, or that would otherwise need too many fragments.
     """
     number_bits: int = 14
     """Number of bits in a sequence number: 7, 14 or 28.
@@ -78,11 +78,15 @@ class ConduitSettings:
     synch_interval: float = 0.010
     """Minimum time before the sender asks again for a missing acknowledgement. It rises with the round-trip time."""
     max_synch_interval: float = 1.0
-    """Maximum interval, after backoff, between the sender's requests for a missing acknowledgement."""
-    round_trip: float = 0.001
-    """Minimum seconds between two retransmission requests for a sample, and between its retransmissions.
+    """Limit on the backoff between the sender's requests for a missing acknowledgement.
 
-    If the measured round-trip time is longer, the receiver waits for that long between its requests.
+    The interval is longer only if `synch_interval` or the round-trip time requires it.
+    """
+    round_trip: float = 0.001
+    """Minimum seconds before a retransmission request is repeated, or a repeated one is answered.
+
+    If the measured round-trip time is longer, the receiver waits for that long between its requests. These limits do
+    not apply to selective acknowledgements.
     """
     reorder_samples: int = DEFAULT_REORDER_SAMPLES
     """Number of samples that a receiver buffers while it waits for an earlier, missing sample.
@@ -93,8 +97,8 @@ class ConduitSettings:
     max_window_bytes: int | None = None
     """Maximum size to which the transmit window may grow, for a peer with selective acknowledgements.
 
-    None means 4 MiB. However, if `window_bytes` or `window_samples` is below its default, None means that the window
-    does not grow.
+    None means 4 MiB, or `window_bytes` if that is larger. However, if `window_bytes` or `window_samples` is below its
+    default, None means that the window does not grow.
     """
     fill_bytes: int | None = None
     """Target size of a datagram in bytes: samples are packed together up to this size, at most `mtu`.

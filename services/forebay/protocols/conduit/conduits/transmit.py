@@ -46,9 +46,9 @@ T = TypeVar("T")
 
 ENCODE_BATCH = 256
 MAX_EAGER_BYTES = 48 << 10
-"""Maximum bytes that a write may send immediately, to make space in a full transmit window.
+"""Number of bytes after which writes stop sending immediately to make space in a full transmit window.
 
-This saves event loop iterations. A higher limit would cause larger bursts and save little more.
+Sending immediately saves event loop iterations. A higher limit would cause larger bursts and save little more.
 """
 MAX_RUN_BYTES = MAX_FRAME - 64
 """Maximum size of a message with several fragments. It leaves room in a frame for headers and authentication."""
@@ -64,15 +64,15 @@ NEARBY_RTT = 0.010
 A path with a longer round trip needs more samples in flight to be fully used.
 """
 MAX_REPEATED_DISCARDS = 4
-"""Most ranges of discarded samples that an acknowledgement may list without causing a SYNCH reply.
+"""Number of discarded ranges in an acknowledgement above which the sender replies with a SYNCH message.
 
-A receiver lists the samples that no subscriber got, and repeats the list until it knows that the sender has seen it.
-The SYNCH status message tells it so.
+A receiver lists the ranges of samples that no subscriber got. It repeats that list in each acknowledgement until a
+SYNCH, the sender's status message, shows that the sender has seen it.
 """
 SYNCH = -1
-"""The key under which a sent status message (SYNCH) is recorded among recently sent messages.
+"""A placeholder sequence number under which `RecentKeys` records that a status message (SYNCH) was sent.
 
-That record limits how often they are sent. The other keys are sequence numbers, which are never negative.
+The record limits how often such messages are sent to a peer. Real sequence numbers are never negative.
 """
 
 
@@ -105,7 +105,7 @@ class OutgoingDatagram(NamedTuple):
     """A conduit's datagram and its destination."""
 
     peer: int | None
-    """Slot index of the destination peer; None for the multicast group."""
+    """The destination peer's index in the peer table, or None for the multicast group."""
     datagram: bytes
     unreliable: bool = False
     """Whether it holds unreliable samples."""
@@ -305,7 +305,7 @@ class TransmitConduit:
         return self.window.drains() or (self.window.waiting > 0 and self._path.send_at == inf)
 
     def connected_obstacle(self, end: int) -> Obstacle | None:
-        """Return what to wait for until all connected receivers have acknowledged the samples before `end`.
+        """Return an object to wait on until the connected receivers have acknowledged the samples before `end`.
 
         Return None if they already have. Receivers whose sessions are suspended are ignored.
         """
@@ -317,6 +317,7 @@ class TransmitConduit:
         """Return what a publisher should wait for if it is too far ahead of a low-latency receiver, or None.
 
         It is too far ahead if more than `MAX_LEAD` samples are in flight and the round-trip time is below `NEARBY_RTT`.
+        The result is None while the peer is suspended or its subscriber is refusing samples.
         """
         window = self.window
         position = window.sent - MAX_LEAD
@@ -349,7 +350,8 @@ class TransmitConduit:
     ) -> int:
         """Add reliable samples to the transmit window, and return how many fit.
 
-        If a sample does not fit, the window accepts no more until it has drained.
+        If a sample does not fit, the window accepts no more until it has drained. If the channel has no receivers,
+        nothing is stored and all samples count as written.
 
         With `eager`, a write that fills the window sends waiting samples immediately, and uses the freed space to
         continue. The only benefit is fewer event loop iterations. Use it for writes that would otherwise block without
@@ -433,7 +435,7 @@ class TransmitConduit:
     def drain(self) -> None:
         """Mark the transmit window as full.
 
-        It then accepts no samples until acknowledgements have freed enough of its space.
+        It then accepts no samples until enough of its space is free again.
         """
         if not self.window.draining:
             self.window.draining = True
@@ -448,7 +450,10 @@ class TransmitConduit:
             self._packer.add(messages, now, self._flight_time())
 
     def send_one(self, encoder: ItemEncoder[T], item: T, now: float) -> None:
-        """Send one unreliable item, fragmenting it if needed. All fragments are sent at once; losing one loses it."""
+        """Send one sample or message unreliably, split into fragments if it is too large for a datagram.
+
+        All fragments are sent at once. If one fragment is lost, the whole item is lost.
+        """
         message = None if self.fragmenter.fits(encoder, item) else encoder.message(item)
         if message is None or not self.members or self.suspended:
             self.send(encoder, [item], now)
@@ -541,7 +546,10 @@ class TransmitConduit:
         self._polls.poll_now()
 
     def acknowledge(self, peer: int, message: Acknowledgement, now: float) -> list[OutgoingDatagram]:
-        """Process an acknowledgement and return the retransmissions or the SYNCH to send in reply."""
+        """Process a peer's acknowledgement, and return the datagrams to send in reply.
+
+        These are retransmissions, or a status message (SYNCH) that tells the peer the sender's sequence numbers.
+        """
         with self._lock:
             if peer not in self.members:
                 return []
@@ -620,7 +628,8 @@ class TransmitConduit:
     def _flight_time(self) -> float:
         """Return the seconds for which an unreliable datagram is assumed to be still in the network.
 
-        This is an estimate, because such datagrams are never acknowledged.
+        This is an estimate, because such datagrams are never acknowledged. It is infinity if the settings make samples
+        wait even when nothing is in flight.
         """
         if self.settings.waits_when_idle:
             return inf
@@ -655,6 +664,7 @@ class TransmitConduit:
         """Return whether there are unsent samples that should be sent now.
 
         That is the case if they fill a datagram, or if they must not wait for more samples, for example after a flush.
+        The result is False while the peer's subscriber is refusing samples.
         """
         window = self.window
         if not window.waiting or self._paused:

@@ -55,9 +55,10 @@ class TransmitManager:
         self.generation = 0
         """A counter that changes whenever a peer joins or leaves."""
         self.lost = 0
-        """Number of reliable samples lost because a subscriber left before acknowledging them.
+        """Number of reliable samples that were reported as lost for a subscribing peer.
 
-        The subscriber either closed or lost its session. A sample counts once for each subscriber that missed it.
+        For example, the peer's session ended before it acknowledged them, or they could not be sent to it. A sample
+        that several peers missed can be counted once for each of them.
         """
         self.losses: deque[DeliveryLoss] = deque()
         """A queue of reports about reliable samples that subscribers have missed.
@@ -268,7 +269,8 @@ class TransmitManager:
     def obstructing(self) -> list[Peer]:
         """Return the unreachable peers that block the delivery of samples to other subscribers.
 
-        That happens when the transmit window to such a peer is full and cannot grow any further.
+        That happens when the transmit window to such a peer is full and cannot grow any further, or when the peer
+        stalls a channel that the multicast group shares.
         """
         found: dict[Peer, None] = {}
         waiting_groups: dict[int, bool] = {}
@@ -401,7 +403,10 @@ class TransmitManager:
         return self._multicast if peer is None else self._writers.get(peer, [])
 
     def _touch_siblings(self, writer: ConduitWriter) -> None:
-        """Invalidate the cached timers of all active channels that share a congestion window with `writer`."""
+        """Invalidate the cached timers of all active channels that have the same destination as `writer`.
+
+        They may share a congestion window with it.
+        """
         for sibling in self._siblings(writer):
             if sibling in self._busy:
                 self._changed[sibling] = None

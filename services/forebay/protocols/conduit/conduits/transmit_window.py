@@ -63,7 +63,7 @@ class TransmitWindow:
         self.draining = False
         """Whether the window has become full.
 
-        It then refuses samples until acknowledgements have freed enough space.
+        It then refuses samples until enough space is free again.
         """
         self.grows = grow_to > nbytes
         self.stretched = False
@@ -126,7 +126,7 @@ class TransmitWindow:
         return 0 if self.drains() else min(nbytes, self._limit - self.used - self._free())
 
     def append(self, samples: Sequence[bytes | DeferredFragment], nbytes: float = inf) -> int:
-        """Add the leading samples that fit into `nbytes`, and return their number."""
+        """Append samples in order while their total size is at most `nbytes`, and return how many were added."""
         offsets = self._offsets
         start, before = offsets.pop(), len(offsets)
         offsets += accumulate(map(len, samples), initial=start)

@@ -55,9 +55,9 @@ class Waiters:
 
 
 class Obstacle(NamedTuple):
-    """Something that a caller must wait for, such as the acknowledgement of a sequence number.
+    """A handle for waiting until a counter, such as the acknowledged sequence number, reaches `position`.
 
-    The caller adds a callback to `waiters`, which is called when the awaited counter reaches `position`.
+    To wait, add a callback to `waiters`. It is called when the counter reaches that value.
     """
 
     waiters: Waiters

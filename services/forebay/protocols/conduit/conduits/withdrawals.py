@@ -4,7 +4,7 @@ from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.uri.syntax import uri_error
 
 MAX_WITHDRAWALS = 1024
-"""Maximum number of ended local subscriptions to remember, so that late samples are recognized.
+"""Maximum number of resource IDs and URIs of ended subscriptions to remember, to recognize late samples.
 
 Once the limit is reached, any sample is assumed to be meant for an ended subscription.
 """

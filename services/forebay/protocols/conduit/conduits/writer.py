@@ -35,7 +35,10 @@ class _Blocked(NamedTuple):
 
 
 class ConduitWriter:
-    """Orders the writes to one conduit and queues those that wait for window space."""
+    """Writes samples and messages to one outgoing channel (conduit), keeping them in order.
+
+    Writes that do not fit into the channel's transmit window are queued until it has space.
+    """
 
     __slots__ = ("_blocked", "_full_at", "_tried_base", "companions", "conduit", "delays_local")
 
@@ -97,7 +100,10 @@ class ConduitWriter:
         return not self.blocked and samples <= window.free_samples and nbytes <= window.free_bytes
 
     def capacity_for(self, encoder: ItemEncoder[T], items: Sequence[T], *, large: bool) -> int:
-        """Return how many of these items, from the first, are certain to fit into the transmit window."""
+        """Return how many of these items, from the first, the channel is certain to accept now.
+
+        The last of them may be a large sample whose fragments have to wait for space in the transmit window.
+        """
         conduit, window = self.conduit, self.conduit.window
         if self.blocked:
             return 0

@@ -215,10 +215,10 @@ class DeclarationReceiver:
         return ResultStatus.OK
 
     def _bind_peer_local(self, remote: PeerDeclarations, rid: int, uri: str) -> ResultStatus:
-        """Record that a peer uses a resource ID for a different URI than other nodes do.
+        """Record the URI that a resource ID stands for at one peer only.
 
-        This happens if nodes defined the same ID before they were connected. The peer's meaning of the ID is then
-        stored for that peer only.
+        This is done for every ID that a device defines. It is also done if nodes gave the same ID to different URIs
+        before they were connected.
 
         A program that uses the zhe C library in peer mode cannot handle an ID with two meanings. If this node has
         defined the ID too, the result is `CONFLICT`, which ends that program's session.
@@ -369,7 +369,8 @@ class DeclarationReceiver:
     def _use(self, remote: PeerDeclarations, kind: DeclarationKind, rid: int, use: ResourceSpec) -> None:
         """Record the quality of service (QoS) that a peer's publisher or subscriber has declared.
 
-        Report a conflict if it contradicts the QoS with which the resource `rid` was defined.
+        Report a conflict if it contradicts the QoS with which the resource `rid` was defined. Do nothing for a device,
+        or if the peer has its own meaning for `rid`.
         """
         if remote.peer.device or (rid >= 0 and rid in remote.ids):
             return
@@ -398,7 +399,8 @@ class DeclarationReceiver:
 class TransactionReceiver:
     """Handles the DECLARE messages in which peers announce resources, publishers and subscribers.
 
-    If declarations are part of a transaction, they are buffered until the peer commits it, and then applied atomically.
+    If declarations are part of a transaction, they are buffered until the peer commits it, and then applied together.
+    If one of them fails, whatever the transaction has newly declared is withdrawn again.
     """
 
     def __init__(
@@ -420,7 +422,10 @@ class TransactionReceiver:
         self._answered = answered
 
     def receive(self, remote: PeerDeclarations, message: Declare, now: float) -> None:
-        """Handle a DECLARE."""
+        """Handle a peer's DECLARE message, which carries declarations, commits or replies to this node's commits.
+
+        A declaration that is part of a transaction is buffered until the peer commits it. Others are applied at once.
+        """
         for declaration in message.declarations:
             if isinstance(declaration, Result):
                 self._answered(remote, declaration, now)
@@ -486,7 +491,8 @@ def _bounded(declaration: Declaration, max_uri: int) -> Declaration:
 def _undo(remote: PeerDeclarations, declaration: Declaration) -> list[Forget]:
     """Return the withdrawals that undo a peer's declaration if its transaction fails.
 
-    The list is empty if the peer had already made that declaration earlier, because that one must stay.
+    The list is empty if the peer had already made that declaration earlier, because that one must stay. It is also
+    empty if the declaration is itself a withdrawal.
     """
     match declaration:
         case ResourceDeclaration(rid=rid) if rid not in remote.resources and rid not in remote.ids:

@@ -62,8 +62,8 @@ if TYPE_CHECKING:
 class DeclarationRegistry:
     """Keeps the resources, publishers and subscribers that this node and its peers have declared.
 
-    `receive`, `recipients` and `route` may be called from any thread. All other methods must be called from the thread
-    that runs the node's timers (housekeeping).
+    `receive`, `recipients`, `allows`, `agrees` and `route` may be called from the threads that receive datagrams. Call
+    the other methods from the thread that runs the node's timers (housekeeping).
 
     A received message updates the state immediately. Its replies, events and retries are queued, and `housekeep` runs
     them later.
@@ -117,9 +117,9 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def suspend_peer(self, peer: Peer, now: float) -> None:
-        """Stop waiting for a peer whose session is suspended.
+        """Stop waiting for a peer to answer resource definitions and queries, because its session is suspended.
 
-        Its declarations stay, except for its liveliness tokens.
+        The peer's declarations stay in effect, except that its liveliness tokens are reported as gone.
         """
         with self.lock:
             self._receiver.hide_tokens(self._remote_state(peer), hidden=True)
@@ -142,8 +142,8 @@ class DeclarationRegistry:
         """Send a device the declarations that it may see now that it has gained permissions.
 
         Return False if the device must open a new session instead. That is the case if one of its declarations was
-        refused earlier, or if it has missed retained samples that it may now read. A device repeats declarations and
-        accepts retained samples only at the start of a session.
+        refused earlier for lack of permission, or if it has missed retained samples that it may now read. A device
+        repeats declarations and accepts retained samples only at the start of a session.
         """
         with self.lock:
             remote = self.remotes.get(peer.index)
@@ -266,9 +266,9 @@ class DeclarationRegistry:
         return self.actions.agrees(peer, message)
 
     def receive(self, peer: Peer, message: NumberedMessage, now: float) -> bool:
-        """Handle a peer's declarations, pull request, query or reply.
+        """Handle a message from a peer that carries declarations, a pull request, a query or a reply to one.
 
-        Return True, which tells the caller that the message need not be offered again.
+        Always return True, which tells the caller that the message is consumed and need not be passed in again.
         """
         with self.lock:
             remote = self._remote_state(peer)
@@ -345,7 +345,8 @@ class DeclarationRegistry:
     def route(self, settings: PublisherSettings) -> int | None:
         """Return the ID of the channel on which to send a publisher's samples.
 
-        Return None if no peer has subscribed to get them as soon as they are written.
+        Return None if no peer has subscribed to get them as soon as they are written. For a publisher on one peer's
+        unicast channel, only that peer counts.
         """
         peers = self.own.targets(settings.rid).peers
         if not peers:
@@ -357,7 +358,7 @@ class DeclarationRegistry:
         return settings.conduit
 
     def keep(self, targets: SampleTargets, rid: int, samples: Sequence[bytes], now: float) -> None:
-        """Buffer written samples for pull and periodic subscriptions."""
+        """Buffer newly published samples for the peers' pull and periodic subscriptions listed in `targets`."""
         if targets.buffered:
             with self.lock:
                 self.sample_buffer.keep(targets.buffered, rid, samples, now)
@@ -433,9 +434,9 @@ class DeclarationRegistry:
             self._resolved(rid)
 
     def _resolved(self, rid: int) -> None:
-        """Update the subscriptions at zhe devices after the resource ID `rid` has been assigned a URI.
+        """Send devices that run the zhe C library the subscriptions they need, now that the ID `rid` has a URI.
 
-        zhe is a C library for small devices. A local subscription to `rid` may have had no known URI until now.
+        A local subscription to `rid` may have had no known URI until now.
         """
         (self._zhe.subscribed if rid in self.own.subscribed else self._zhe.defined)(rid)
 
@@ -479,7 +480,7 @@ class DeclarationRegistry:
 
 
 class KnownDeclaration(NamedTuple):
-    """One entry in the list of all declarations."""
+    """A summary of one declaration, such as a resource or a subscriber, that this node or a peer has made."""
 
     peer_id: bytes
     """The declaring peer; empty for this node."""

@@ -114,7 +114,7 @@ class DeclarationSender:
         This is a subset of `log` with the same serial numbers. It has no publisher declarations.
         """
         self._uris: dict[int, str] = {}
-        """The URI or pattern of each log entry that every Forebay node is sent."""
+        """The URI or pattern of each declaration that is sent to every Forebay node, by its serial number."""
         self._by_uri: UriIndex[int] = UriIndex()
         """An index by URI of the declarations that go to every Forebay node.
 
@@ -122,9 +122,9 @@ class DeclarationSender:
         scan of the whole log.
         """
         self._declared_to: dict[int, set[int]] = {}
-        """For each local resource ID, the indexes of the peers that were sent its definition individually.
+        """For each local resource ID, the indexes of the peers that were sent its definition.
 
-        Those peers did not get it through the log of this node's declarations.
+        It covers only the peers that do not receive the whole log of this node's declarations.
         """
         self.on_caught_up: Callable[[PeerDeclarations], None] = lambda _: None
         """Called when a new peer has acknowledged all the declarations that this node already had."""
@@ -210,7 +210,8 @@ class DeclarationSender:
     def remove(self, serial: int, forget: Declaration) -> None:
         """Withdraw the declaration with this serial number.
 
-        The withdrawal message `forget` is sent to each peer that has been sent the declaration.
+        The withdrawal message `forget` is sent to each peer that has been sent the declaration, except for peers that
+        run the zhe C library.
         """
         common = serial in self._common
         withdrawal = withdrawal_of(self.log.entry(serial).declaration) if common else None
@@ -337,7 +338,7 @@ class DeclarationSender:
     def _send(self, remote: PeerDeclarations, now: float) -> bool:
         """Send a peer further declarations while its transmit window has space.
 
-        Return whether the peer has now been sent the whole declaration log.
+        Return whether the end of the declaration log was reached for this peer.
         """
         if remote.peer.device and remote.peer.index in self._widened:
             del self._widened[remote.peer.index]

@@ -40,9 +40,9 @@ class DeclarationHost(Protocol):
         ...
 
     def has_room(self, peer: Peer) -> bool:
-        """Return whether the channel to the peer can take more messages.
+        """Return whether the channel to the peer can take more control messages, such as declarations.
 
-        It cannot while earlier messages are waiting for space in its transmit window.
+        It cannot while earlier control messages are waiting for space in its transmit window.
         """
         ...
 
@@ -54,9 +54,9 @@ class DeclarationHost(Protocol):
         ...
 
     def admits(self, guard: Guard) -> bool:
-        """Return whether the writes that a subscriber's handler will make would fit into the send windows.
+        """Return whether the transmit windows have space for the samples that a subscriber's handler will publish.
 
-        `guard` lists them as pairs of publisher number and payload size.
+        `guard` lists those samples as pairs of publisher number and payload size.
         """
         ...
 
@@ -82,7 +82,10 @@ class DeclarationHost(Protocol):
 
 
 class DeferredActions:
-    """Actions that housekeeping runs in first-in, first-out order."""
+    """A first-in, first-out queue of work, such as sending a message or reporting an event, to be done later.
+
+    The thread that runs the node's timers carries out the queued work.
+    """
 
     def __init__(self, host: DeclarationHost) -> None:
         self._host = host

@@ -68,7 +68,7 @@ class _Buffer:
     kept: deque[Delivery] = field(default_factory=deque)
     nbytes: int = 0
     asked: int = 0
-    """Number of samples that the pending pulls request."""
+    """Total number of samples that have been requested from this buffer by pull requests not yet served."""
     released: deque[Delivery] = field(default_factory=deque)
     """The samples that have been pulled, or whose delivery period has begun.
 
@@ -107,8 +107,8 @@ class _Buffer:
 class DeviceBuffers:
     """Buffers the samples that devices send for this node's pull and periodic subscriptions.
 
-    A device's buffers are dropped when its session ends. They have the same size limits as if the device were buffering
-    the samples itself.
+    A device's buffers are dropped when its session ends. Each is limited by this node's settings `kept_samples` and
+    `kept_bytes`.
     """
 
     def __init__(self, settings: DeclarationSettings, own: OwnDeclarations, lock: RLock, host: DeclarationHost) -> None:

@@ -45,7 +45,10 @@ class DurablePatterns:
             self.take_over(next(iter(self._peers)))
 
     def take_over(self, pattern: str) -> None:
-        """Forget the disconnected durable subscriptions to a URI pattern, because a new one replaces them."""
+        """Forget all durable subscriptions that disconnected peers had to the URI pattern `pattern`.
+
+        This is used, for example, when a new durable subscription replaces them.
+        """
         if self._peers.pop(pattern, None) is not None:
             self._index.remove(pattern, pattern)
 

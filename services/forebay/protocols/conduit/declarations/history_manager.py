@@ -48,10 +48,10 @@ class _ReplayState:
 
     def __init__(self) -> None:
         self.definitions: list[Definition] | None = None
-        """The ID definitions of the persistent resources whose samples are replayed; None until they are made.
+        """The resource definitions (ID and URI) that this replay of past samples needs; None until they are made.
 
         A persistent resource keeps its samples after its publisher has gone, and may then have no ID. So the replay
-        defines the IDs that it needs.
+        defines an ID for each such resource that it covers.
         """
         self.barrier: Barrier | None = None
         """Tracks the peer's acknowledgement of what it has been sent so far.
@@ -158,8 +158,9 @@ class HistoryManager:
     def begin(self, subscription: RemoteSubscription, before: RemoteSubscription | None) -> None:
         """Start replaying past samples to a peer's new subscription, if it has asked for them.
 
-        `before` is the earlier subscription that the new one replaces, or None. If `before` has already received the
-        past samples, they are not sent again.
+        This requires a push subscription, and a peer that has negotiated the history extension. `before` is the earlier
+        subscription that the new one replaces, or None. If `before` has already received the past samples, they are not
+        sent again.
         """
         served = before is not None and before.history and not before.catching_up
         agreed = Extra.HISTORY in self._host.agreement(subscription.peer).offered
@@ -192,7 +193,7 @@ class HistoryManager:
             self._own.undefine(definition.number)
 
     def begin_local(self, subscription: Subscription, uri: str) -> Subscription:
-        """Start replaying retained samples to a new local subscription, if it has requested them.
+        """Start replaying retained samples to a new local subscription, if it requests them and uses a push mode.
 
         Return the subscription to register. If there are samples to replay, it is a copy whose handler refuses live
         samples until the replay is finished.

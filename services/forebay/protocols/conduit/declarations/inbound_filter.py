@@ -57,7 +57,7 @@ class InboundFilter:
         self._actions = actions
 
     def allows_sample(self, peer: Peer, device: Device, sample: Data | WriteData, uri: str) -> bool:
-        """Return whether a device may publish a sample whose IDs resolve to `uri`."""
+        """Return whether a device has permission to publish `sample`, whose URI is `uri`. A refusal is reported."""
         if not isinstance(sample, Data) or sample.prid is None:
             return device.publish.covers(uri) or self._refuse(peer, device, "publish", uri)
         if not sample.prid:

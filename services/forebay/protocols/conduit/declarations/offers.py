@@ -25,14 +25,14 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Result
 
 _BOUND = frozenset({ResultStatus.CONFLICT, ResultStatus.AGAIN})
-"""The error statuses with which a Forebay node says that it uses a resource ID for another URI.
+"""The reply statuses that mean that a Forebay peer already uses a proposed resource ID for another URI.
 
-They do not count as a refusal, because that node still remembers what the ID means in this node's samples.
+They do not count as a refusal, because that peer still remembers what the ID means in this node's samples.
 """
 
 
 class Offers:
-    """Sends each local resource's definition to the peers that subscribe to it, and tracks their replies."""
+    """Sends resource definitions on demand to subscribing peers that lack them, and tracks their replies."""
 
     def __init__(self, timeout: float, routing: RoutingTable, own: OwnDeclarations, actions: DeferredActions) -> None:
         """Create the tracker. Publishers wait for a peer's reply for at most `timeout` seconds."""
@@ -43,9 +43,10 @@ class Offers:
         self._deadlines: deque[tuple[float, Offer]] = deque()
 
     def subscribed(self, subscription: RemoteSubscription, uri: str) -> None:
-        """Send a peer the IDs and URIs of this node's resources that match one of its subscriptions.
+        """Send a peer the missing definitions of this node's resources that match one of its subscriptions.
 
-        This is called when the subscription is new, or when its URI has just become known.
+        This is called when the subscription is new, when its URI has just become known, or when its device has gained
+        permissions. Peers in client mode, and peers that receive all declarations anyway, are skipped.
         """
         if subscription.peer.wants_all or subscription.peer.client:
             return
@@ -53,10 +54,10 @@ class Offers:
         self._define(subscription, rids if subscription.peer_local else [subscription.rid, *rids])
 
     def defined(self, rid: int) -> None:
-        """Send the definition of a local resource to the peers whose subscriptions match it.
+        """Send the definition of a local resource to the peers that need it for a matching subscription.
 
-        Call this when this node has defined the resource or has started to publish it. Peers that receive all
-        declarations anyway are skipped.
+        Call this when this node has defined the resource or has started to publish it. Peers in client mode, and peers
+        that receive all declarations anyway, are skipped.
         """
         for subscription in self._routing.subscriptions(rid, self._own.uri(rid)):
             if not (subscription.peer.wants_all or subscription.peer.client):

@@ -47,7 +47,10 @@ if TYPE_CHECKING:
 
 
 class OwnDeclarations:
-    """The local declarations. Several publishers or subscribers of one resource appear to peers as one."""
+    """Keeps the resources, publishers, subscribers and other declarations that this node itself has made.
+
+    Peers are told of only one publisher and one subscriber for a resource, even if this node has several.
+    """
 
     definer: ResourceDefiner
     """The object that negotiates resource definitions with the peers.
@@ -57,7 +60,7 @@ class OwnDeclarations:
 
     def __init__(self, routing: RoutingTable, sender: DeclarationSender, actions: DeferredActions) -> None:
         self.ids: dict[int, str] = {}
-        """The URI patterns to which this node has assigned a numeric ID (a selection), by that ID."""
+        """The URI or pattern of each selection and binding (alias) that this node has declared, by its numeric ID."""
         self.subscriptions: dict[int, Subscription] = {}
         self.definitions: dict[int, Definition] = {}
         self.waiting: dict[Definition, list[Callable[[float], None]]] = {}
@@ -92,9 +95,11 @@ class OwnDeclarations:
         """
 
     def define(self, rid: int | None, spec: ResourceSpec, now: float, *, shared: bool = False) -> Definition:
-        """Start defining a resource, or add a reference to an identical existing definition, and return it.
+        """Start agreeing with the peers on a numeric ID for a resource, and return the resource's `Definition`.
 
-        With `shared`, it is sent to every Forebay peer, and not only to those with a matching subscription.
+        If the latest definition of the URI is identical and has not failed, add a reference to it and return that
+        instead. With `shared`, the definition is proposed to every Forebay peer except devices, and not only to those
+        that need it.
         """
         known = self._by_uri.get(spec.uri)
         usable = known is not None and known.status in (None, 0) and (known.shared or not shared)
@@ -149,7 +154,10 @@ class OwnDeclarations:
         return ResourceSpec(uri, UNSPECIFIED_QOS)
 
     def rid(self, uri: str) -> int | None:
-        """Return the resource ID that the peers have accepted for a URI, or None."""
+        """Return a resource ID that this node or a peer has defined for a URI, or None.
+
+        The result is also None while this node's latest definition of the URI is still being negotiated.
+        """
         known = self._by_uri.get(uri)
         pending = known is not None and known.status is None
         return None if pending else next(iter(self._routing.names.resources.exactly(uri)), None)
@@ -176,7 +184,10 @@ class OwnDeclarations:
         return sid
 
     def bind(self, old: int, *, globally: bool) -> int:
-        """Declare and return an additional ID for the URI that the ID `old` has. Raises `UnknownDeclarationError`."""
+        """Declare a new numeric ID as an alias of the ID `old`, and return the new ID.
+
+        Raises `UnknownDeclarationError` if `old` has no URI.
+        """
         uri = self.uri(old)
         if not uri:
             raise UnknownDeclarationError(f"ID {old} is not defined: declare it first")
@@ -281,7 +292,7 @@ class OwnDeclarations:
         return self._routing.names.uri(rid, self.ids)
 
     def targets(self, rid: int) -> SampleTargets:
-        """Return the destinations of local samples of a resource."""
+        """Return the local and remote subscribers that get the samples which this node publishes under `rid`."""
         return self._routing.targets(rid, self.ids)
 
     def is_reliable(self, rid: int) -> bool:
@@ -295,7 +306,10 @@ class OwnDeclarations:
         return resource is not None and resource.spec.unicast
 
     def withdraw(self, rid: int) -> bool:
-        """Withdraw the subscription to `rid` from peers, and return whether it had been declared to them."""
+        """Tell the peers that this node no longer subscribes to the resource `rid`.
+
+        Return False, and do nothing, if no such subscription had been declared.
+        """
         serial = self._subscribed_at.pop(rid, None)
         if serial is not None:
             self.sender.remove(serial, ForgetSubscriber(rid))

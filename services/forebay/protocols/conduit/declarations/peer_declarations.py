@@ -41,20 +41,20 @@ SUBSCRIPTION_COMMITS = 128
 Lower IDs are reserved for the transactions that define resources.
 """
 LATE_COMMIT = 2 * SUBSCRIPTION_COMMITS - 1
-"""The transaction ID of a reply that refuses a subscription which had already been accepted.
+"""The transaction ID of an unsolicited reply that refuses a peer's earlier subscriber or publisher.
 
-Such a reply belongs to no open transaction. Its resource ID identifies the subscription.
+Such a reply belongs to no open transaction. Its resource ID identifies the refused declaration.
 """
 OFFER_COMMIT = LATE_COMMIT - 1
-"""The transaction ID for every declaration that is sent to just one peer.
+"""The transaction ID for the declarations that are sent to a single peer on demand (see `Offer`).
 
 Since all of them share this ID, the peer's replies are matched to them by order.
 """
 BARRIER = 0
-"""A dummy resource ID for an empty transaction, which a node sends only to get a reply from its peer.
+"""The dummy resource ID of an empty transaction, which a node sends to a peer only to get a reply.
 
-That reply shows that the peer's earlier declarations have arrived. The value also serves as a dummy serial number for
-such a reply while it waits to be sent, because it is not in the declaration log.
+The reply shows that the peer's earlier declarations have arrived. This value has a second use when this node owes such
+a reply. The reply is not in the declaration log, so it waits to be sent under this dummy serial number.
 """
 
 
@@ -113,12 +113,16 @@ class RemoteSubscription:
         self.durable = False
         """Whether the peer stores the samples before it acknowledges them."""
         self.replaced_at = -inf
-        """The time at which a possible replacement for this subscription last appeared.
+        """The time at which another durable subscription to the same URI pattern last appeared.
 
-        A replacement is another durable subscription to the same URI pattern.
+        That subscription may be a replacement for this one.
         """
         self.peer_local = False
-        """Whether the peer uses the subscription's resource ID for a different URI than other nodes do."""
+        """Whether the subscription's resource ID has a URI that is valid for this peer only.
+
+        That is the case if other nodes use the ID for a different URI, or if the peer is a device that has defined the
+        ID.
+        """
         self.catching_up = False
         """Whether this node is still replaying the past samples that the subscription asked for."""
         self.replayed = False
@@ -131,7 +135,7 @@ class RemoteSubscription:
 
     @property
     def pushed(self) -> bool:
-        """Whether samples are sent as they are written."""
+        """Whether this subscription is in a push mode, in which each sample is sent as soon as it is published."""
         return self.mode in PUSHING
 
     @property
@@ -198,7 +202,7 @@ class PeerDeclarations:
         """The URI or pattern of each numeric ID whose meaning is specific to this peer.
 
         These are its selections (IDs for patterns), its bindings (aliases), and resource IDs that mean another URI on
-        other nodes.
+        other nodes. For a device, all resource IDs that it has defined are included.
         """
         self.tokens: dict[int, str] = {}
         """URIs of the peer's liveliness tokens, by number."""
@@ -214,9 +218,9 @@ class PeerDeclarations:
         self.overflowed = False
         """Whether the current transaction exceeded the size limit."""
         self.cursor = 0
-        """How far the peer has been sent this node's declarations.
+        """The serial number of the last of this node's declarations that was sent to this peer, or skipped.
 
-        The value is the serial number of the last one that it was sent.
+        A declaration is skipped if it is irrelevant to the peer.
         """
         self.caught_up = False
         """Whether the peer has acknowledged the declarations that existed when its session started."""
@@ -239,7 +243,8 @@ class PeerDeclarations:
         self.commits: dict[int, int] = {}
         """The subscriptions that this node has declared to the peer, and that await its reply.
 
-        Each entry maps the ID of the declaring transaction to the subscribed resource ID.
+        Each entry maps the ID of the declaring transaction to the subscribed resource ID, or to `BARRIER` for an empty
+        transaction.
         """
         self.offers: deque[Offer] = deque()
         """The declarations that were sent to just this peer and still await its reply, oldest first."""
@@ -296,7 +301,10 @@ class PeerDeclarations:
 
 
 def withdrawal_of(declaration: Declaration) -> tuple[type, int]:
-    """Return the message type and the ID with which a declaration is withdrawn."""
+    """Return the message type and the ID with which a declaration is withdrawn.
+
+    Raises `TypeError` for other kinds than a resource, selection, binding, subscriber or liveliness token.
+    """
     match declaration:
         case ResourceDeclaration(rid=rid):
             return ForgetResource, rid

@@ -32,13 +32,13 @@ class IncomingQuery(NamedTuple):
 
     peer: Peer
     query: int
-    """ID chosen by the peer."""
+    """The ID of the query, chosen by the peer that sent it."""
     uri: str
     payload: bytes
 
 
 class QueryReply(NamedTuple):
-    """A reply to a local query, or the marker that ends its replies."""
+    """A reply to a query that this node has sent, or a final marker which says that no more replies follow."""
 
     query: int
     peer_id: bytes
@@ -50,7 +50,7 @@ class QueryReply(NamedTuple):
     unanswered: tuple[bytes, ...] = ()
     """The IDs of the peers that did not finish answering the query.
 
-    They timed out or disconnected, or their query handler failed. It is set only when `final` is True.
+    For example, they timed out or disconnected, or their query handler failed. It is set only when `final` is True.
     """
 
 
@@ -161,7 +161,10 @@ class QueryManager:
         self._actions.defer(lambda _: self._answer(IncomingQuery(peer, query.query, query.uri, query.payload)))
 
     def answer(self, asked: IncomingQuery, answers: Iterable[tuple[str, bytes]]) -> None:
-        """Send the replies of a handler that deferred them. Raises `SampleTooLargeError`."""
+        """Send a local query handler's replies to the peer that asked, and mark the handler as finished.
+
+        This is for a handler that chose to reply later. Raises `SampleTooLargeError`.
+        """
         self._send_replies(asked, tuple(answers))
         self._finish_handler(asked)
 

@@ -38,9 +38,10 @@ MAX_COMMITS = 128
 Each needs its own transaction ID, and only this many IDs are available.
 """
 MAX_STALE_TIMERS = 64
-"""Number of obsolete entries that the timer heap may have beyond twice the number of live ones.
+"""A margin that decides when outdated entries are removed from the heap of timeouts and retries.
 
-Above that, the heap is rebuilt.
+The heap is rebuilt once its size exceeds this margin plus twice the number of resource definitions that are being
+negotiated.
 """
 MAX_ID_COLLISIONS = 64
 """Maximum number of times to choose another numeric ID for a URI because a peer already uses the ID."""
@@ -99,7 +100,7 @@ class Definition:
         self.serial = 0
         """The serial number of this definition in the log of declarations that the node sends to its peers.
 
-        It is 0 while the definition is not in that log.
+        It is 0 until the definition is added to that log.
         """
         self.commit_id = -1
         """The ID of the transaction that asks the peers to accept this definition, or -1 if none is open."""
@@ -226,8 +227,8 @@ class ResourceDefiner:
     def on_competing_definition(self, peer: Peer, rid: int, now: float, *, final: bool) -> bool:
         """Decide whose definition wins when a peer and this node define the same resource ID at once.
 
-        Return True if the peer's wins. It wins if the peer's ID is lower than this node's, or if the peer has already
-        committed its definition (`final`).
+        Return True if the peer's wins. It wins if the peer's ID is lower than this node's, if the peer has already
+        committed its definition (`final`), or if this node is not negotiating that resource ID.
         """
         definition = self._by_rid.get(rid)
         if definition is None:
@@ -239,7 +240,7 @@ class ResourceDefiner:
         return True
 
     def add_peer(self, peer: Peer, now: float) -> None:
-        """Include a new or resumed peer in the resource definitions that are still being negotiated."""
+        """Include a new or resumed peer in the open negotiations of resource definitions that need its approval."""
         for definition in list(self._asking.values()):
             if peer.index in definition.asked:
                 definition.awaited.add(peer.index)

@@ -94,7 +94,7 @@ class ResourceTable:
         return self._by_uri.exactly(uri)
 
     def matching(self, uri: str) -> list[int]:
-        """Return the IDs of all matching URIs and patterns."""
+        """Return the IDs of the resources whose URI or pattern matches `uri`."""
         return self._by_uri.matching(uri)
 
     def durability(self, uri: str) -> Durability:
@@ -126,7 +126,11 @@ class ResourceTable:
         return new
 
     def release(self, owner: int, rid: int) -> ResourceSpec | None:
-        """Record that a node has withdrawn its definition. Return the definition if no other node has it."""
+        """Record that the node `owner` has withdrawn its definition of the resource ID `rid`.
+
+        If it was the last node that defined the ID, remove the resource and return its definition. Otherwise return
+        None.
+        """
         resource = self._by_rid.get(rid)
         if resource is None or resource.holders.pop(owner, None) is None or resource.holders:
             return None
@@ -156,8 +160,8 @@ class ResourceTable:
 class IdResolver:
     """Translates the numeric IDs in messages to URIs or patterns.
 
-    A resource ID means the same on all nodes. The ID of a selection (a pattern) or a binding (an alias) is valid only
-    for the node that declared it, unless it was declared as global.
+    A resource ID normally means the same on all nodes. The ID of a selection (a pattern) or a binding (an alias) is
+    valid only for the node that declared it, unless it was declared as global.
     """
 
     def __init__(self) -> None:

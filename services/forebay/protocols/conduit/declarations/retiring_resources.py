@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 POLL_INTERVAL = 0.02
 """Seconds between checks for the peers' acknowledgements."""
 CHECKS_PER_INTERVAL = 100
-"""Average number of resources that are checked for acknowledgements in each `POLL_INTERVAL`.
+"""Approximate limit on how many resources are checked for acknowledgements per `POLL_INTERVAL`, on average.
 
 This limits the CPU time of polling. If many devices fail at once, thousands of resources can be waiting until those
 devices' sessions end.

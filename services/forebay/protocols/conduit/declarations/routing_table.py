@@ -28,7 +28,10 @@ if TYPE_CHECKING:
 
 
 class HasResourceId(Protocol):
-    """A subscription to a resource or selection."""
+    """The interface of a local or remote subscription, which has the numeric ID that it subscribes to.
+
+    The ID stands for a resource's URI, or for a URI pattern (a selection).
+    """
 
     @property
     def rid(self) -> int:
@@ -42,8 +45,6 @@ S = TypeVar("S", bound=HasResourceId)
 class MatchIndex(Generic[S]):
     """An index that finds subscriptions by resource ID or by URI.
 
-    A lookup takes time proportional to the number of subscriptions found.
-
     A subscription may name an ID whose URI is not known yet. It is added to the URI index once that ID is defined.
     """
 
@@ -53,7 +54,8 @@ class MatchIndex(Generic[S]):
         self._selected: dict[S, str] = {}
         """The URI or pattern of each subscription that cannot be looked up by resource ID.
 
-        Such a subscription's ID either stands for a pattern (a selection), or has this meaning at only one peer.
+        Such a subscription's ID stands for a pattern (a selection), has this meaning at only one peer, or has not been
+        agreed with the peers yet.
         """
 
     def add(self, subscription: S, uri: str, *, peer_local: bool = False) -> None:
@@ -82,7 +84,7 @@ class MatchIndex(Generic[S]):
             self._by_uri.remove(uri, subscription)
 
     def defined(self, rid: int, uri: str) -> None:
-        """Index the subscriptions to an ID under its newly defined URI."""
+        """Record that the resource ID `rid` now stands for `uri`, so that its subscriptions are found by that URI."""
         for subscription in self._by_rid.get(rid, ()):
             self._by_uri.add(uri, subscription)
 
@@ -110,12 +112,12 @@ class MatchIndex(Generic[S]):
 
 
 class SampleTargets(NamedTuple):
-    """The destinations of a resource's samples."""
+    """The local and remote subscribers of a resource, and how each is to get the samples published here."""
 
     peers: tuple[int, ...]
-    """The peers with push subscriptions, as their indexes in the peer table."""
+    """The peers that are sent the samples for a push subscription, as their indexes in the peer table."""
     buffered: tuple[RemoteSubscription, ...]
-    """The peers' subscriptions that get samples only on request (pull) or on a schedule.
+    """The peers' subscriptions that get samples on request (pull) or on a schedule.
 
     This node buffers the samples for them until then.
     """
@@ -174,12 +176,15 @@ class SampleTargets(NamedTuple):
 
     @property
     def matched(self) -> bool:
-        """Whether the resource has any subscriber, on this node or on a peer."""
+        """Whether any subscriber, on this node or on a peer, would get the resource's samples now or from a buffer."""
         return bool(self.peers or self.own or self.buffered)
 
 
 MAX_CACHED = 16384
-"""Maximum cached lookups. Peers can send any number of distinct IDs and URIs."""
+"""The number of entries at which a cache of routing lookups is cleared.
+
+The caches need a limit, because peers can send any number of distinct IDs and URIs.
+"""
 
 
 class RoutingTable:
@@ -325,7 +330,10 @@ class RoutingTable:
         return [sub for sub in found if (device := sub.peer.device) is None or device.subscribe.covers(uri)]
 
     def resources_for(self, peer: Peer, uri: str) -> Sequence[int]:
-        """Return the IDs of the resources that match a peer's subscription, limited by a device's rights."""
+        """Return the IDs of the resources that match `uri`, the URI or pattern to which a peer subscribes.
+
+        If the peer is a device, the result is limited to resources that match its permission to subscribe.
+        """
         resources = self.names.resources
         if not uri:
             return []
@@ -374,7 +382,7 @@ class RoutingTable:
         return found
 
     def open(self, remote: PeerDeclarations, rid: int) -> None:
-        """Record that a peer has finished sending history for the local subscription to `rid`."""
+        """Record that a peer has finished replaying past samples for this node's subscription to `rid`."""
         if rid not in remote.opened and self._own.for_id(rid):
             with self.lock:
                 remote.opened.add(rid)
@@ -449,7 +457,7 @@ class RoutingTable:
         """Return a peer that has a matching durable subscription but cannot be sent samples, or None.
 
         A peer is ignored if a durable subscription in `present` or `own` has the same URI pattern. That subscription
-        stores the samples instead.
+        stores the samples instead. A peer is also ignored if it has another durable subscription in `present`.
         """
         patterns = self._patterns(present, own)
         # A gateway that has returned with another pattern has changed its subscription meanwhile.

@@ -53,7 +53,7 @@ class SampleBuffer:
         return True
 
     def forget(self, subscription: RemoteSubscription) -> None:
-        """Stop serving a removed subscription."""
+        """Cancel the scheduled sending of buffered samples to a peer's subscription that has been removed."""
         self._waiting.pop(subscription, None)
 
     def housekeep(self, now: float) -> None:

@@ -25,10 +25,10 @@ class DeclarationSettings:
     retry_max: float = 1.0
     """Approximate maximum delay before retrying a resource definition."""
     answer_timeout: float = 30.0
-    """Seconds that this node waits for a peer to reply to a declaration.
+    """Seconds that this node waits for a peer to reply to a resource definition.
 
-    After that, the declaration counts as refused, unless the session with the peer is one that can resume after an
-    outage.
+    After that, a definition that needs the peer's approval fails, unless the session with the peer is one that can
+    resume after an outage. For a definition that was sent to the peer on demand, publishers just stop waiting.
     """
     tentative_for: float = 5.0
     """Seconds for which a resource ID that a peer has proposed, but not confirmed, counts as provisional.
@@ -39,7 +39,7 @@ class DeclarationSettings:
     kept_samples: int = 64
     """Maximum samples buffered per pull or periodic subscription. The oldest are dropped."""
     history_bytes: int = 1 << 20
-    """Maximum size of one resource's history."""
+    """Maximum total bytes of one resource's recent samples that are kept for subscribers that join later."""
     retained_samples: int = 100
     """Number of recent samples retained for each transient or persistent resource."""
     retained_bytes: int = 64 << 20

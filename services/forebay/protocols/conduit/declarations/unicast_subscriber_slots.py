@@ -48,7 +48,7 @@ class UnicastSubscriberSlots:
         It includes resources that allow more than one subscriber.
         """
         self._taken: dict[int, float] = {}
-        """The time at which each resource's current subscriber was chosen."""
+        """For each resource that allows only one subscriber, the time at which its current one was chosen."""
 
     def open(self, rid: int, now: float) -> None:
         """Record that this node publishes the resource `rid`. If it allows only one subscriber, choose that one."""
@@ -66,8 +66,8 @@ class UnicastSubscriberSlots:
     def holder(self, subscription: RemoteSubscription, uri: str, now: float) -> bytes | None:
         """Return the ID of the peer that is already the one subscriber of a single-subscriber resource.
 
-        The new `subscription` must then be refused. Return None if there is no such peer, or if the new subscription
-        takes precedence over it.
+        The new `subscription` must then be refused. Return None if there is no such peer, if its session is suspended,
+        or if the new subscription is its own or takes precedence over it.
         """
         rid = subscription.rid
         peer = self._peer(rid)
@@ -96,9 +96,9 @@ class UnicastSubscriberSlots:
         self.settle(list(self._routing.unicast_slots), now)
 
     def settle(self, rids: Iterable[int], now: float) -> None:
-        """Choose the subscriber for each of these resources that allows only one.
+        """Choose the subscriber for each of these resources that this node publishes and that allows only one.
 
-        Notify the other subscribers that they were not chosen.
+        Refuse the competing subscriptions that are new or have just lost their place.
         """
         with self._routing.lock:
             for rid in dict.fromkeys(rids):
@@ -109,7 +109,7 @@ class UnicastSubscriberSlots:
     def refuse(
         self, rid: int, uri: str, subscription: RemoteSubscription, holder: bytes, *, answered: bool = False
     ) -> None:
-        """Refuse a subscription to a resource that allows one subscriber, because the peer `holder` is that one.
+        """Refuse a subscription to a single-subscriber resource, because the peer `holder` already subscribes.
 
         `answered` means that the refusal was already sent in the reply to the subscription, so no further message is
         needed.

@@ -50,7 +50,7 @@ class ZheSubscriptions:
         """
 
     def add_peer(self, remote: PeerDeclarations) -> None:
-        """Send the matching local subscriptions to a zhe device that has just connected."""
+        """Send the matching local subscriptions to a zhe device in peer mode that has just connected."""
         if remote.peer.zhe and not remote.peer.client:
             self._peers[remote.peer.index] = remote
             rids = {*self._own.subscribed, *(resource.rid for resource in self._routing.names.resources)}
@@ -134,7 +134,10 @@ class ZheSubscriptions:
         return any(not peer.client and (peer.zhe or rid <= RESERVED_RIDS) for peer in owners)
 
     def _subscribe(self, remote: PeerDeclarations, rid: int) -> bool:
-        """Subscribe to an ID at a zhe device if a local subscription matches it. Return whether it is subscribed."""
+        """Subscribe to an ID at a zhe device if a local subscription matches it. Return whether it is subscribed.
+
+        If the device has no permission to publish the ID's URI, do nothing and return False.
+        """
         device = remote.peer.device
         if device and not device.publish.covers(self._routing.names.uri(rid, remote.ids)):
             return False

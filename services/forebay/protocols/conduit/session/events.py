@@ -35,4 +35,7 @@ class PeerEvent(NamedTuple):
     reason: str = ""
     """For DISCONNECTED, the cause."""
     resumed: bool = False
-    """For CONNECTED, whether the session continues after an outage, with its declarations and samples."""
+    """For a CONNECTED event, whether an existing session has resumed after an outage.
+
+    A resumed session keeps its declarations and samples.
+    """

@@ -19,22 +19,26 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Properties
 
 PEER_ID = 33
-"""Property of SCOUT: the sender's peer id."""
+"""The ID of the property that carries the sender's peer ID in a discovery message (SCOUT)."""
 SESSION = 35
-"""Property of OPEN and ACCEPT: the sender's session number, 8 bytes, big-endian."""
+"""The ID of the property that carries the sender's session number in an OPEN or ACCEPT handshake message.
+
+The number has 8 bytes, big-endian.
+"""
 CHALLENGE = 37
 """The ID of a property of the OPEN handshake message, whose value is random bytes.
 
-It asks the receiver to continue its existing session with the sender at this address, if it has one.
+If the receiver already has a session with the sender, the property asks it to continue that session at the address from
+which the OPEN came.
 """
 RESUME = 39
-"""The ID of the ACCEPT property with which a peer continues an existing session instead of a new one.
+"""The ID of the property with which an ACCEPT handshake message continues an existing session.
 
-Its value is the random challenge from the OPEN, followed by the number under which the sender of the OPEN knows the
-existing session.
+Its value is the random challenge from the OPEN message, followed by the number under which the sender of the OPEN knows
+the existing session.
 """
 GROUP = 41
-"""Property of OPEN and ACCEPT: the name of the sender's multicast group."""
+"""The ID of the property that names the sender's multicast group in an OPEN or ACCEPT handshake message."""
 RELEVANT_ONLY = 43
 """The ID of the OPEN and ACCEPT property that asks a peer to send only relevant declarations.
 
@@ -71,7 +75,10 @@ def read_peer_id(properties: Properties) -> bytes | None:
 
 
 def is_later(session: int, other: int) -> bool:
-    """Return whether `session` started after `other` on the same node, allowing for wraparound."""
+    """Return whether the session number `session` is newer than `other`, allowing for wraparound.
+
+    Both numbers must have been chosen by the same node.
+    """
     return 0 < (session - other & MASK) <= MASK >> 1
 
 

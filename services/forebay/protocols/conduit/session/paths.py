@@ -42,7 +42,10 @@ class LocalAddresses(Protocol):
         ...
 
     def switch(self, peer: Hashable, now: float) -> None:
-        """Change the source address of replies to a peer, if it has also contacted another address of this host."""
+        """Change the source address of replies to a peer, if it has also contacted another address of this host.
+
+        The current address may be kept if it was chosen only a moment ago.
+        """
         ...
 
 
@@ -76,7 +79,7 @@ def begin_check(peer: Peer, candidate: Hashable, handshake: float, settings: Ses
 
 
 def host(address: Hashable) -> Hashable:
-    """Return an address without its transport and port."""
+    """Return the host part of a peer's address, without the transport and the port."""
     if isinstance(address, Locator):
         return address.host
     return address[0] if isinstance(address, tuple) else address

@@ -33,9 +33,9 @@ class PeerState(Enum):
     """State of the session with a peer."""
 
     UNKNOWN = "unknown"
-    """There is no session, and the peer's entry in the table is free."""
+    """There is no session: the handshake has not started yet, or the peer has been removed from the table."""
     OPENING = "opening"
-    """OPEN has been sent; `tries` counts the attempts."""
+    """The handshake is in progress: this node has sent an OPEN message and is waiting for the reply."""
     ESTABLISHED = "established"
     EXPIRED = "expired"
     """The session has ended, and waits for the node's housekeeping to remove it.
@@ -52,7 +52,10 @@ class PathCheck:
     """
 
     candidate: Hashable
-    """Another address of the peer. The session moves there if the current address answers no PING."""
+    """The peer's address to switch to if the current path answers no PING.
+
+    If it equals the peer's current address, this node changes its own source address instead.
+    """
     started: float
     ends: float
     next_ping: float
@@ -66,9 +69,10 @@ class PathCheck:
 class Peer:
     """A remote node, and the state of this node's session with it.
 
-    Two fields drive the session's timer. `next_open` is the time at which to repeat the OPEN message, and only the
-    housekeeping thread writes it. `heard` is the time of the peer's last datagram, and once the session is established,
-    only the code that receives datagrams writes it. Because they are separate fields, the two need no coordination.
+    Two fields drive the session's timer. `next_open` is the time at which to repeat the OPEN message, and matters only
+    while the session is being opened. `heard` is the time of the peer's last datagram, and once the session is
+    established, only the code that receives datagrams writes it. Because they are separate fields, the two need no
+    coordination.
     """
 
     __slots__ = (
@@ -137,17 +141,21 @@ class Peer:
         self.peer_id = b""
         """The peer's ID; empty until it is known."""
         self.device: Device | None = None
-        """The device as which the peer has authenticated, or None if the peer has all permissions.
+        """The configured device as which the peer was admitted, or None if the peer has all permissions.
 
         A device can gain permissions during a session. If it loses one, the session ends.
         """
         self.previous: bytes | None = None
-        """The peer ID of the earlier session that this session has replaced, or None."""
+        """The peer ID of the earlier session that this session has replaced.
+
+        It is None if there was no such session, or if that session had already been suspended.
+        """
         self.state = PeerState.UNKNOWN
         self.suspended = False
         """Whether the peer is unreachable, but its session is kept so that it can resume later.
 
-        This happens when the peer's lease expires. The state remains ESTABLISHED.
+        This happens when the peer's lease expires, its connection is lost, or it stops answering. The state remains
+        ESTABLISHED.
         """
         self.suspended_at = 0.0
         self.interruption = ""
@@ -187,9 +195,10 @@ class Peer:
         self.client = False
         """Whether the peer runs the zhe C library in client mode, in which it connects only to a broker."""
         self.shares_group = False
-        """Whether the peer is in the same multicast group as this node.
+        """Whether the peer is in the same multicast group as this node, even if their session uses TCP.
 
-        This can be true even if their session uses TCP.
+        A peer without selective acknowledgements does not name its group. It is assumed to be in this node's group,
+        unless it is in client mode.
         """
         self.in_group = False
         """Whether the peer is reached through the multicast group."""
@@ -204,7 +213,7 @@ class Peer:
         share it.
         """
         self.tries = 0
-        """Number of unanswered OPENs."""
+        """Number of attempts to open the session that count toward the limit `open_tries`."""
         self.first_open_at = 0.0
         self.next_open = 0.0
         self.open_sent_at = -inf
@@ -214,7 +223,7 @@ class Peer:
         self.long_conduit = -1
         """The number of the channel with longer, 28-bit sequence numbers, or -1 if none was negotiated."""
         self.lease = inf
-        """The lease that the peer advertised, in seconds."""
+        """The session timeout (lease) that the peer has advertised: the seconds for which it may be silent."""
         self.heard = 0.0
         """Time of the last datagram from the peer."""
         self.progressed = 0.0
@@ -232,7 +241,10 @@ class Peer:
         self.reason = ""
         """A description of why the session has ended, which is set by `expire`."""
         self.close_reason: int | None = None
-        """Reason code of the CLOSE to send after expiry; None if the peer already knows or is unreachable."""
+        """The reason code of the CLOSE message to send to the peer once this session has ended.
+
+        It is None if no CLOSE is to be sent, for example because the peer has closed the session itself.
+        """
         self.replaced = False
         """Whether this session ended because a new session replaced it. No disconnection is reported then."""
         self.announced = False
@@ -258,7 +270,7 @@ class Peer:
 
     @property
     def resumable(self) -> bool:
-        """Whether the session can resume after an outage, and can continue if the peer's address changes."""
+        """Whether both nodes have agreed to keep the session during an outage, so that it can resume afterward."""
         return Extra.RESUMPTION in self.extras.offered
 
     @property
@@ -272,7 +284,10 @@ class Peer:
         return self.state is PeerState.EXPIRED
 
     def hear(self, now: float) -> None:
-        """Record that a datagram has arrived from the peer, which restarts the session's timeout (lease)."""
+        """Record that a datagram has arrived from the peer.
+
+        This restarts the session's timeout (lease), unless the peer is marked as `unresponsive`.
+        """
         self.heard = now
         if not self.unresponsive:
             self.interruption = ""
@@ -280,9 +295,10 @@ class Peer:
                 self._changed(self)
 
     def hear_part(self, now: float) -> bool:
-        """Renew the lease because part of a large TCP frame has arrived, and return whether it was renewed.
+        """Restart the session's timeout because part of a large TCP frame has arrived. Return whether it did.
 
-        It is not renewed if that was done only recently, or if no complete datagram has arrived for
+        This applies only to a connected TCP peer that supports messages with several fragments (see `takes_runs`). The
+        timeout is not restarted if that was done only recently, or if no complete datagram has arrived for
         `MAX_FRAME_SECONDS`.
         """
         is_due = now - max(self.heard, self.progressed) >= min(PROGRESS_SECONDS, self.lease / KEEPALIVES_PER_LEASE)
@@ -292,7 +308,7 @@ class Peer:
         return True
 
     def record_answer(self, now: float) -> None:
-        """Record an acknowledgement or a PONG."""
+        """Record that the peer has sent an acknowledgement or a PONG, which shows that it hears this node."""
         self.answered = now
         if self.unresponsive:
             self.unresponsive = False
@@ -365,7 +381,11 @@ class Peer:
             return True
 
     def expire(self, reason: str, close_reason: int | None = None) -> None:
-        """End the session. Housekeeping cleans up and sends `close_reason` to the peer."""
+        """Mark the session as ended for `reason`, if it is established or being opened.
+
+        The node's timer step (housekeeping) later removes the peer. If `close_reason` is given, it also sends the peer
+        a CLOSE message with that code.
+        """
         with self._lock:
             if self.state in {PeerState.ESTABLISHED, PeerState.OPENING}:
                 self.state = PeerState.EXPIRED
@@ -375,7 +395,10 @@ class Peer:
 
 
 class PeerTable:
-    """The peers of a node, in numbered slots. Iteration visits only the used slots."""
+    """The table of a node's peers, which finds a peer by its index in the table, its ID or its address.
+
+    Iteration skips the indexes that are free.
+    """
 
     def __init__(self, size: int) -> None:
         self.group_sent = 0.0
@@ -398,7 +421,7 @@ class PeerTable:
         return max(peer.sent, self.group_sent) if peer.in_group else peer.sent
 
     def at(self, index: int) -> Peer | None:
-        """Return the peer in a slot."""
+        """Return the peer with this index in the table, or None if the index is free."""
         return self._slots.get(index)
 
     def by_id(self, peer_id: bytes) -> Peer | None:

@@ -1,8 +1,8 @@
 """Enforces `max_peers`, the limit on a node's established sessions.
 
-A node at the limit still starts a handshake with an unknown address. Only the reply shows whether the sender is new, or
-is an existing peer whose address has changed. If the sender is new, the handshake briefly opens a session on its side
-before it is refused. Refused addresses are therefore remembered, to avoid repeating that handshake.
+A node at the limit may still start a handshake with an unknown address. Only the reply shows whether the sender is new,
+or is an existing peer whose address has changed. If the sender is new, the handshake briefly opens a session on its
+side before it is refused. Refused addresses are therefore remembered, to avoid repeating that handshake.
 """
 
 from __future__ import annotations

@@ -24,9 +24,9 @@ This is longer than a slow device in client mode keeps repeating its OPEN messag
 
 
 class PlainResets:
-    """Remembers when each device that runs the zhe C library was last told to restart its session.
+    """Remembers, by address, when a peer was last sent a CLOSE message that forces it to start a new session.
 
-    The node does that by sending a CLOSE message. Devices are identified by address.
+    This covers devices that run the zhe C library, and any peer whose session was closed because of an error.
     """
 
     def __init__(self, settings: SessionSettings) -> None:
@@ -34,9 +34,9 @@ class PlainResets:
         self._resets: dict[Hashable, tuple[float, bool]] = {}
 
     def record(self, address: Hashable, now: float, *, client: bool) -> None:
-        """Record that the device at `address` was sent a CLOSE, to make it start a new session.
+        """Record that the peer at `address` was sent a CLOSE, after which it must start a new session.
 
-        `client` means that the device runs the zhe C library in client mode, in which it connects only to a broker.
+        `client` means that the peer runs the zhe C library in client mode, in which it connects only to a broker.
         """
         self._resets.pop(address, None)
         self._resets[address] = now, client
@@ -44,9 +44,9 @@ class PlainResets:
             del self._resets[next(iter(self._resets))]
 
     def in_progress(self, address: Hashable, now: float) -> bool:
-        """Return whether the device at this address was told to restart its session only a moment ago.
+        """Return whether a CLOSE to this address was recorded less than `open_interval` seconds ago.
 
-        Datagrams from its old session may then still arrive.
+        Datagrams from the closed session may then still arrive.
         """
         return self._age(address, now) < self._settings.open_interval
 
@@ -66,6 +66,8 @@ class PlainResets:
 
         If the device has sent a HELLO, it had no session with this node's address. It may still have one with this
         node's ID, if the node keeps its ID across restarts. A CLOSE is then needed too, unless one was sent recently.
+
+        The result is always False if the setting `extended` is off.
         """
         if not self._settings.extended:
             return False

@@ -82,12 +82,12 @@ class PeerProblems:
         return min(self._report_at.get(kind, -inf) for kind in list(self._unreported))
 
     def take(self, now: float) -> list[PeerProblem]:
-        """Return the problems to report now."""
+        """Remove and return the unreported problems that the rate limit allows reporting now, one of each kind."""
         kinds = [kind for kind in list(self._unreported) if now >= self._report_at.get(kind, now)]
         self._report_at.update(dict.fromkeys(kinds, now + REPORT_INTERVAL))
         return [self._unreported.pop(kind) for kind in kinds]
 
 
 def describe_close(reason: int) -> str:
-    """Return the cause of a session's end for the reason code of a peer's CLOSE."""
+    """Return a description of why a peer closed its session, given the reason code in its CLOSE message."""
     return f"closed by the peer with reason {reason}{_CLOSE_CAUSES.get(reason, '')}"

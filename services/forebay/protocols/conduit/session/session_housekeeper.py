@@ -40,7 +40,7 @@ class SessionListener(Protocol):
     """
 
     def add_peer(self, peer: Peer, now: float) -> None:
-        """Add a newly established peer to the conduits and send it the declarations."""
+        """Set up the outgoing channels to a newly connected peer, and start sending it this node's declarations."""
         ...
 
     def remove_peer(self, peer: Peer, now: float) -> None:
@@ -80,7 +80,10 @@ class SessionHousekeeper:
         self._next_scout = inf if sessions.settings.scout_interval == inf else -inf
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
-        """Replace the addresses to which discovery messages are sent by unicast. New ones get one immediately."""
+        """Replace the addresses to which discovery messages are sent by unicast.
+
+        If any address is new, this also calls `restart_scouting`.
+        """
         if not set(addresses).issubset(self._sessions.static_peers):
             self.restart_scouting()
         self._sessions.seek(addresses)
@@ -242,7 +245,7 @@ class SessionHousekeeper:
         ]
 
     def _absent(self) -> list[object]:
-        """Return the addresses of the static peers that are not connected."""
+        """Return the configured peer addresses (`static_peers`) at which no peer is connected."""
         peers = self._sessions.peers
         found = ((address, peers.by_address(address)) for address in self._sessions.static_peers)
         return [address for address, peer in found if peer is None or not peer.connected]

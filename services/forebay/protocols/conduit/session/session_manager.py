@@ -13,6 +13,8 @@ sends CLOSE twice, and then HELLO. The rules for zhe programs are:
 - A SCOUT from a connected peer is answered with a SCOUT. The program replies with HELLO only if it has restarted.
 - A SCOUT that looks only for brokers comes from a program in client mode. It causes a reset, and ends any session at
   its address.
+
+A SCOUT causes no reset if a session with its sender was just established, or is being opened after the sender's HELLO.
 """
 
 from __future__ import annotations
@@ -87,10 +89,11 @@ if TYPE_CHECKING:
 
 MAX_OWN_ADDRESSES = 16
 GROUP_SILENCE = 4.0
-"""Seconds after this node's last multicast datagram from which it answers a SCOUT with a keepalive.
+"""Seconds after its last multicast during which this node sends no keepalive in reply to a SCOUT.
 
-This applies to connected members of the multicast group, for whom a recent multicast datagram has the same effect. The
-value is slightly longer than the interval between discovery messages.
+A SCOUT is a discovery message. This applies if its sender is a connected member of the multicast group, for which a
+recent multicast datagram has the same effect as the keepalive. The value is slightly longer than the default interval
+between discovery messages.
 """
 MIN_OPEN_INTERVAL = 0.1
 """Minimum seconds between OPENs to a peer that is known to be reachable."""
@@ -108,7 +111,7 @@ Other peers must all use this node's size. A client need not, because it shares 
 
 
 class Audience(Enum):
-    """A destination of a session message that stands for several nodes, namely the multicast group."""
+    """A marker that is used instead of a network address to send a session message to the multicast group."""
 
     GROUP = "group"
     """The multicast group."""
@@ -135,13 +138,13 @@ class SessionManager:
     def __init__(self, settings: SessionSettings, number_bits: int, random: Random, conduits: int = 0) -> None:
         """Create the state machine for a node with `conduits` multicast conduits.
 
-        `number_bits` is the sequence number width that all peers must share.
+        `number_bits` is the sequence number width that all peers must share, except zhe devices in client mode.
         """
         self.settings = settings
         self._limit = PeerLimit(settings.max_peers)
         self.peers = self._limit.peers
         self.fresh: deque[Peer] = deque()
-        """Newly established peers that housekeeping has not processed yet."""
+        """The peers whose sessions were just established, and that the node's timer step has yet to set up."""
         self.static_peers: dict[Hashable, bytes] = dict.fromkeys(settings.static_peers, b"")
         """The configured peers' addresses, each with the ID of the last node that has answered there."""
         self._last_hash = 0
@@ -227,9 +230,10 @@ class SessionManager:
             peer.expire(reason, CloseReason.OK)
 
     def hold_off(self, address: Hashable, now: float) -> None:
-        """Briefly refuse to open a session with an address, after its session was closed because of an error.
+        """For a short time, do not start a handshake in response to data from this address.
 
-        Otherwise, delayed datagrams of the old session would make this node open a new one.
+        Call this after the session at the address was closed because of an error. Otherwise, delayed datagrams of the
+        old session would make this node open a new one.
         """
         self._resets.record(address, now, client=False)
 
@@ -281,8 +285,8 @@ class SessionManager:
     def on_pong(self, message: Pong, source: Hashable) -> list[AddressedMessage]:
         """Handle a PONG.
 
-        If it answers a PING that was sent to a configured peer address, record that the sender is the node at that
-        address.
+        If it comes from a peer with a session, and answers a PING that was sent to a configured peer address, record
+        that this peer is the node at that address.
         """
         if message.hash in self._pinged and (peer := self.at(source)):
             self._identify(self._pinged[message.hash], peer.peer_id)
@@ -305,11 +309,11 @@ class SessionManager:
             self.static_peers[address] = peer_id
 
     def on_own_datagram(self, source: Hashable) -> list[AddressedMessage]:
-        """Handle a datagram that this node has sent to itself, because its own address is in `static_peers`.
+        """Handle a datagram that this node has sent to itself, for example because its address is in `static_peers`.
 
         The goal is to find out which configured address is its own. The datagram's source address may not be that one,
-        for example over TCP. So the node replies once to the source, and that reply arrives from the configured
-        address.
+        for example over TCP. So while any configured address is unidentified, the node replies once to the source, and
+        that reply arrives from the configured address.
         """
         self._identify(source, self.settings.peer_id)
         if source in self._echoed or all(self.static_peers.values()):
@@ -320,8 +324,8 @@ class SessionManager:
     def on_scout(self, scout: Scout, source: Hashable, now: float) -> list[AddressedMessage]:
         """Handle a discovery message (SCOUT), and return the replies.
 
-        A sender without a session gets a HELLO. A sender that already has a session may get a KEEPALIVE instead, in
-        case the ACCEPT that established the session was lost.
+        A sender that has no session and looks for this node's role normally gets a HELLO. A sender that already has a
+        session may get a KEEPALIVE instead, in case the ACCEPT that established the session was lost.
         """
         scouter = read_peer_id(scout.properties)
         client = scouter is None and scout.mask == Role.BROKER
@@ -391,7 +395,10 @@ class SessionManager:
         return self._open(source, now, self._replace(peer), greeted=True)
 
     def open_session(self, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Start a handshake with a node that has sent data from an address that has no session."""
+        """Start a handshake with a node that has sent data from an address that has no session.
+
+        Do nothing if this node has just reset the session at that address, or closed it because of an error.
+        """
         return [] if self._resets.in_progress(source, now) else self._open(source, now)
 
     def _open(
@@ -417,7 +424,7 @@ class SessionManager:
         return [self.retry_open(peer, now)]
 
     def retry_open(self, peer: Peer, now: float) -> AddressedMessage:
-        """Build the next OPEN for a peer and count the attempt."""
+        """Build the OPEN message that asks a peer for a session, count the attempt, and schedule the next one."""
         if not peer.tries:
             peer.first_open_at = now
         peer.tries += 1
@@ -425,7 +432,11 @@ class SessionManager:
         return self._open_message(peer, now)
 
     def on_open(self, message: Open, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Handle an OPEN: establish a new session, unless it is a duplicate for the current one."""
+        """Handle a peer's request to open a session (OPEN), and return the replies to send.
+
+        Normally this establishes a new session. The request may instead be refused, be a duplicate, or be answered with
+        an offer to continue the existing session.
+        """
         if self._is_own(message.peer_id, source):
             return []
         if message.version != VERSION:
@@ -454,7 +465,7 @@ class SessionManager:
         return [AddressedMessage(self._accept_message(peer), source, peer.peer_id)]
 
     def on_accept(self, message: Accept, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Handle a peer's ACCEPT, which answers this node's OPEN, by establishing the session.
+        """Handle a peer's ACCEPT, which answers this node's OPEN and normally establishes the session.
 
         If the message shows that the peer has a different session than this node, start a new handshake.
         """
@@ -615,8 +626,8 @@ class SessionManager:
     def on_keepalive(self, message: KeepAlive, source: Hashable, now: float) -> list[AddressedMessage]:
         """Handle a KEEPALIVE, which renews its sender's lease.
 
-        If it comes from a new address, the session moves there, either at once or after a handshake has confirmed the
-        address. If the sender has no session, this node starts to open one.
+        If it comes from a new address, the session may move there, either at once or after a handshake has confirmed
+        the address. If the sender has no session, this node tries to open one.
         """
         if self._is_own(message.peer_id, source):
             return []
@@ -630,7 +641,11 @@ class SessionManager:
         return []
 
     def _is_own(self, peer_id: bytes | None, source: Hashable) -> bool:
-        """Return whether a message is this node's own, looped back by multicast."""
+        """Return whether a received message was sent by this node itself, for example to the multicast group.
+
+        This also updates the list of the node's own addresses, and ends any session at an address that is found to be
+        its own.
+        """
         if peer_id is None:
             return source in self._own_addresses
         if source in self._own_addresses:
@@ -701,8 +716,8 @@ class SessionManager:
     def _slot_for(self, known: Peer | None, peer_id: bytes, source: Hashable) -> Peer | None:
         """Return the peer table entry for a session that a peer is opening, or None if the table is full.
 
-        If this node is already opening a session at that address, its entry is reused. Otherwise a new entry is added,
-        and replaces any session with that address or peer.
+        If the peer has no session yet and this node is already opening one at that address, that entry is reused.
+        Otherwise a new entry is added, and replaces any session with that address or peer.
         """
         at = self.peers.by_address(source)
         if known is None and at and at.state is PeerState.OPENING:

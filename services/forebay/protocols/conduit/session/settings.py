@@ -40,7 +40,10 @@ class SessionSettings:
     scout_count: int = 0
     """Number of SCOUTs to send; 0 is unlimited."""
     static_peers: tuple[Hashable, ...] = ()
-    """Addresses to scout by unicast, in addition to the multicast group."""
+    """The addresses of configured peers, to which discovery messages are sent by unicast.
+
+    They are contacted in addition to the multicast group.
+    """
     open_interval: float = 1.0
     """Time between OPENs to a peer that does not reply."""
     open_tries: int = 5
@@ -92,7 +95,7 @@ class SessionSettings:
                 raise SettingError(f"{name} is {getattr(self, name)}: must be greater than 0")
 
     def first_session(self, random: Random) -> int:
-        """Return the number of this node's first session. Later sessions count up from it.
+        """Return the starting value from which this node's session numbers count up.
 
         The high bits are `incarnation`, which identifies this start of the node. The low bits are random, but within
         the lower half of their range, to leave room for counting.
@@ -106,10 +109,13 @@ class SessionSettings:
 
     @property
     def keepalive_interval(self) -> float:
-        """Maximum time without a datagram to any one peer."""
+        """Seconds after which a peer that has been sent nothing is sent a keepalive; infinity if `lease` is 0."""
         return self.lease_units * LEASE_UNIT / KEEPALIVES_PER_LEASE or inf
 
 
 def lease_seconds(units: int) -> float:
-    """Convert a lease from wire units to seconds."""
+    """Convert a session timeout (lease) from the units of `LEASE_UNIT` used in messages to seconds.
+
+    A lease of 0 never expires, and gives infinity.
+    """
     return units * LEASE_UNIT or inf

@@ -21,9 +21,10 @@ if TYPE_CHECKING:
 
 POLL_INTERVAL = 0.005
 SETTLE_TIME = 0.25
-"""Seconds to wait for a new peer's subscriptions if that peer does not signal when all are sent.
+"""Seconds after a new peer has connected for which discovery waits for further subscriptions.
 
-This applies to devices that run the zhe C library, and to members of the multicast group.
+This applies to peers that cannot signal when all their subscriptions are sent, such as devices that run the zhe C
+library. If the node has a multicast group, it applies to every peer.
 """
 
 log = LibraryLogger(__name__)
@@ -43,9 +44,10 @@ class Discovery:
         self._order = asyncio.Lock()
 
     async def wait(self, congestion: Congestion = Congestion.BLOCK, limit: float = inf) -> None:
-        """Wait until the node knows its peers' subscriptions after startup, but at most `limit` seconds.
+        """Wait until the node knows its peers' subscriptions or the discovery period ends, but at most `limit` seconds.
 
-        Callers return in the order of their calls. With the congestion policy DROP or ERROR, this returns at once.
+        Callers that do not reach their limit return in the order of their calls. With the congestion policy DROP or
+        ERROR, this returns at once.
         """
         if self.finished or congestion in (Congestion.DROP, Congestion.ERROR):
             return
@@ -73,7 +75,7 @@ class Discovery:
             log.warning(event, connected=connected, configured=configured, remedy=REMEDY)
 
     def _misses_peers(self) -> bool:
-        """Return whether it is certain that some configured peer is not connected.
+        """Return whether some configured peer appears not to be connected.
 
         Two conditions must both hold: there are fewer sessions than configured addresses, and some configured address
         has not answered. The first is not enough, because one peer may be listed under several addresses. The second is

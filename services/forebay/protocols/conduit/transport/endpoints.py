@@ -88,8 +88,9 @@ class Resolver:
     async def follow(self, interval: float, changed: Callable[[Sequence[Hashable]], None]) -> None:
         """Resolve each endpoint's host name every `interval` seconds, until cancelled.
 
-        When the addresses change, call `changed` with the addresses of all endpoints. Each endpoint is resolved in its
-        own task, so a lookup that hangs does not keep the node from its other peers.
+        Failed lookups, and IPv6 addresses that name an interface, are resolved again sooner. When the addresses change,
+        call `changed` with the addresses of all endpoints. Each endpoint is resolved in its own task, so a lookup that
+        hangs does not keep the node from its other peers.
         """
         async with asyncio.TaskGroup() as tasks:
             for endpoint in self.found:

@@ -35,4 +35,4 @@ class IncarnationCounter:
 
 
 INCARNATIONS = IncarnationCounter()
-"""The process-wide counter."""
+"""The counter from which the nodes in this process get the numbers that tell their restarts apart."""

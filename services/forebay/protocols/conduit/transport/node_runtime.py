@@ -37,7 +37,10 @@ class NodeRuntime:
         # Address challenges must not be predictable.
         self.core = Core(settings, SystemRandom(), listener)
         self.participant = Participant(self.core)
-        """The application-level API. Call `advance` after using it."""
+        """The API through which the application publishes and subscribes on this node.
+
+        Call `advance` after using it, to send the resulting datagrams.
+        """
         self.engine = SocketEngine(transport, self.core)
         self.resolver = Resolver((), 4)
         """Resolves the configured peers' host names to addresses. Each call of `seek` creates a new resolver."""
@@ -67,7 +70,7 @@ class NodeRuntime:
 
     @property
     def unreached(self) -> list[Endpoint]:
-        """The configured peer endpoints with which this node has no session.
+        """The configured peer endpoints at which no peer is connected, except those that belong to this node.
 
         A UDP and a TCP endpoint with the same host and port count as one peer, so a session at either is enough.
         """
@@ -100,7 +103,7 @@ class NodeRuntime:
         return write
 
     async def written(self, write: Write) -> None:
-        """Wait until no sample of a write is pending."""
+        """Wait until none of the samples in `write` is still waiting to enter a transmit window."""
         if not write.pending:
             return
         waiting = asyncio.get_running_loop().create_future()

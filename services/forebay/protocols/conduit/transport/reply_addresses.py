@@ -57,9 +57,10 @@ class _Contact:
         self.at = at
         self.since = at
         self.other: Ancillary | None = None
-        """The local address that the peer last sent to, if it is not the one that replies are sent from.
+        """The last local address that the peer has sent to, other than the one that replies are sent from.
 
-        The value is the datagram's `IP_PKTINFO` data. It is None if the peer has sent only to the reply address.
+        The value is the datagram's `IP_PKTINFO` data. It is None if the peer has sent only to the reply address since
+        that address was chosen.
         """
         level, kind, info = received[0]
         # Without the interface index, the routing table still chooses the way.
@@ -119,6 +120,6 @@ class ReplyAddresses:
         return contact.reply if contact and address not in self.dialed else None
 
     def forget(self, address: Hashable) -> None:
-        """Forget a peer, because the host no longer has the address that it contacted."""
+        """Forget the source address for replies to the peer at `address`, because this host no longer has it."""
         self._recent.pop(address, None)
         self._older.pop(address, None)

@@ -57,7 +57,11 @@ class SegmentBackoff:
         self._paths[address].segments += count
 
     def record_loss(self, address: Hashable, now: float) -> None:
-        """Note that a datagram for an address has to be sent again."""
+        """Record that a datagram to `address` was lost, and pause segmentation offload if that may be the cause.
+
+        Offload is paused if it was used for this address since the previous loss, but for fewer than `PROVEN_DATAGRAMS`
+        datagrams.
+        """
         path = self._paths.get(address)
         if path is None or not path.segments:
             return

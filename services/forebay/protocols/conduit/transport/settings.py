@@ -21,7 +21,7 @@ class TransportSettings:
     listen: Endpoint
     """UDP endpoint to bind; port 0 picks a free port."""
     group: Endpoint | None = None
-    """Multicast group. If None, multicast conduits send one copy to each peer."""
+    """The address of the multicast group. If None, each peer is sent its own copy of the samples instead."""
     interface: str = ANY_INTERFACE
     """IPv4 address of the multicast interface."""
     streams: Endpoint | None = None
@@ -31,7 +31,10 @@ class TransportSettings:
     socket_bytes: int = 4 << 20
     """Requested UDP receive buffer size in bytes. The kernel may grant less."""
     peers: tuple[Endpoint, ...] = ()
-    """Endpoints to scout by unicast. Host names are resolved periodically, to all of their addresses."""
+    """The endpoints of configured peers, to which discovery messages are sent by unicast.
+
+    Host names are resolved periodically, and all of their addresses are contacted.
+    """
     resolve_interval: float = 30.0
     """Seconds between DNS lookups, and the timeout of each."""
     wait_for_network: bool = True

@@ -1,4 +1,4 @@
-"""Connects the protocol core to its sockets and to a single housekeeping timer."""
+"""Connects a node's protocol logic to its sockets, and to the one asyncio timer that runs its timed work."""
 
 from __future__ import annotations
 
@@ -170,7 +170,7 @@ class SocketEngine:
         await until_clear(lambda: find_obstacle() if self._is_open else None, self._closing)
 
     def received(self, datagrams: list[tuple[bytes, Hashable]]) -> None:
-        """Pass datagrams to the core and send its replies."""
+        """Pass received datagrams to the node's protocol logic, send its replies, and run any timers that are due."""
         self.prepare()
         core, now = self.core, time.monotonic()
         for replies in core.receive_all(datagrams, now):
@@ -187,7 +187,7 @@ class SocketEngine:
             self._set_timer(due)
 
     def received_part(self, address: Locator) -> None:
-        """Handle the arrival of part of a large TCP frame, by renewing the lease of that connection's session."""
+        """Handle the arrival of part of a large TCP frame, which may renew the lease of that connection's session."""
         self._send(self.core.datagram_receiver.receive_part(address, time.monotonic()))
 
     def has_session(self, address: Locator) -> bool:
@@ -196,7 +196,7 @@ class SocketEngine:
         return peer is not None and peer.connected
 
     def stream_refused(self, address: Locator) -> None:
-        """Report a TCP connection beyond the limit."""
+        """Report that a TCP connection was refused because the node has its maximum number of connections."""
         cause = (
             f"refused because {self._settings.max_streams} TCP connections are open: raise limits.peers or max_peers"
         )
@@ -204,7 +204,7 @@ class SocketEngine:
         self.advance()
 
     def stream_ended(self, address: Locator, reason: str) -> None:
-        """Suspend or end the session of a TCP connection."""
+        """Suspend or end the session that was using a TCP connection, because that connection has closed."""
         self.prepare()
         self.core.connection_lost(address, f"TCP connection closed: {reason}")
         self.advance()

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.endpoints import Endpoint
 
 MAX_WRITE_BUFFER = 1 << 20
-"""Maximum bytes buffered per connection. Further datagrams are dropped and recovered like UDP loss."""
+"""Number of buffered bytes per connection above which further datagrams are dropped, like lost UDP packets."""
 FRAMES_PER_WRITE = 64
 CONNECT_TIMEOUT = 10.0
 """Seconds allowed for opening a connection."""
@@ -47,7 +47,7 @@ class StreamOwner(Protocol):
         """Handle a new connection that was aborted because the node already has its maximum number of connections."""
 
     def has_session(self, address: Locator) -> bool:
-        """Return whether the connection to this address carries a session with a peer."""
+        """Return whether the connection to this address carries a session that is not suspended."""
 
 
 class _Stream(asyncio.Protocol):
@@ -163,8 +163,9 @@ class TcpStreams:
     def send_all(self, datagrams: Sequence[bytes], address: Locator) -> None:
         """Send datagrams over the TCP connection to `address`.
 
-        If there is no connection, start opening one, and send only the first datagram once it is open. All other
-        datagrams are dropped until then.
+        If there is no connection, start opening one, unless that is already under way or too many are being opened.
+        Only the datagram that started the attempt is sent once the connection is open. All others are dropped until
+        then. Datagrams are also dropped while the connection's write buffer is full.
         """
         transport = self._open.get(address)
         sent = 0

@@ -38,7 +38,10 @@ class UdpSocket:
         self.lost = 0
         """Datagrams that could not be sent."""
         self.reply_addresses = ReplyAddresses() if request_destinations(sock) else None
-        """The local address that each peer has contacted; None if the socket has only one address, or outside Linux."""
+        """Remembers which address of this host each peer has contacted, so that replies come from that address.
+
+        It is None if the socket is bound to a single address, or on systems other than Linux.
+        """
 
     def fileno(self) -> int:
         """Return the file descriptor."""

@@ -103,7 +103,10 @@ class Pattern:
         return states | (states & self._stars) << 1
 
     def _after(self, states: int, character: str) -> int:
-        """Return the states after consuming `character`."""
+        """Advance the pattern's automaton over one character of a URI.
+
+        Both `states` and the result are bit masks of the automaton's states.
+        """
         moving, staying = self._literals.get(character, 0), self._deep
         if character != "/":
             moving |= self._singles

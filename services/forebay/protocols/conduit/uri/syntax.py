@@ -19,7 +19,7 @@ _TOKENS = re.compile(r"\*{2,}|\*|\?")
 
 
 def uri_error(uri: str, limit: int = MAX_URI) -> str | None:
-    """Return the rule that a URI or pattern breaks, with the remedy, or None if it is valid."""
+    """Return a text that says why a URI or pattern is invalid, or None if it is valid."""
     if len(uri) > limit:
         return f"it has {len(uri)} characters, but this node's limit is {limit}; use a shorter URI"
     if not uri.startswith(("/", "**")):

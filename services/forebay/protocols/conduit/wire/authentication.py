@@ -5,9 +5,9 @@ has these fields, with their sizes in bytes:
 
     message ID and flag (1) | key ID (1) | stream ID (8) | timestamp (8) | MAC (16) | original datagram
 
-A sender picks its stream ID at startup, and changes it if its clock is set back. The ID consists of a short hash of the
-sender's peer ID and a random part. The timestamp is in microseconds since the epoch, and increases with every datagram
-that has the same stream ID.
+A sender picks its stream ID at startup, and changes it if its clock is set back by more than a second. The ID consists
+of a short hash of the sender's peer ID and a random part. The timestamp is in microseconds since the epoch, and
+increases with every datagram that has the same stream ID.
 
 The MAC is a keyed BLAKE2b hash of all other fields, with the receiver's peer ID inserted after the timestamp. That peer
 ID is empty for multicast, and for a receiver whose ID is not known yet.
@@ -51,7 +51,11 @@ REPLAY_WINDOW: Final = 1024
 A datagram that was overtaken by more than this many newer ones can no longer be checked, and is rejected.
 """
 MAX_STAMP_LEAD: Final = 1_000_000
-"""Microseconds by which a sender's timestamps may run ahead of its clock after the clock was set back."""
+"""Maximum microseconds by which a sender's timestamps may be ahead of its clock, after a clock change.
+
+Timestamps must not decrease under one stream ID. If the clock is set back further than this, the sender switches to a
+new stream ID.
+"""
 
 
 class Rejection(NamedTuple):
@@ -144,7 +148,7 @@ class _Stream:
         self.newest = 0
 
     def take(self, stamp: int) -> bool:
-        """Record a datagram's timestamp, and return whether it is new rather than a replay."""
+        """Record a datagram's timestamp and return True, or return False if it is a replay or too old to check."""
         if stamp <= self._floor or stamp in self._seen:
             return False
         self._seen.add(stamp)

@@ -1,4 +1,7 @@
-"""Encoding and decoding of declarations: one octet with the kind in its low four bits, followed by the fields."""
+"""Encodes and decodes declarations, which announce or withdraw resources, subscribers and the like.
+
+A declaration starts with one byte that has its kind in the low four bits. Its fields follow.
+"""
 
 from __future__ import annotations
 

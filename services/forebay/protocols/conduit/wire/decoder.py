@@ -218,7 +218,7 @@ def _read_chunk(reader: Reader, conduit: int) -> Data | WriteData:
 
 
 def _read_discard(reader: Reader, marker: int, conduit: int) -> DiscardAck:
-    """Read a DISCARD marker and the acknowledgement that follows it."""
+    """Decode a DISCARD message: the ranges of samples that no subscriber received, then an acknowledgement."""
     ranges: list[tuple[int, int]] = []
     first = 0
     for _ in range(reader.vle("the count of ranges", MAX_DISCARDED_RANGES + 1)):

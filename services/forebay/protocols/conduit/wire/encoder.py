@@ -85,12 +85,15 @@ COMPACT_CONDUITS = range(1, 5)
 
 
 def encode(out: bytearray, message: Message) -> None:
-    """Append any message."""
+    """Encode a protocol message of any type, and append it to `out`."""
     _ENCODERS[type(message)](out, message)
 
 
 def conduit_marker(conduit: int) -> bytes:
-    """Return the marker that starts a datagram of a conduit (0 to 255). It is empty for conduit 0."""
+    """Return the prefix that tells the receiver which channel (conduit) a datagram belongs to.
+
+    `conduit` is the channel number, from 0 to 255. The prefix is empty for channel 0.
+    """
     if conduit in COMPACT_CONDUITS:
         return bytes((CONDUIT | Z | conduit - 1 << 5,))
     return bytes((CONDUIT,)) + vle(conduit) if conduit else b""
@@ -155,7 +158,7 @@ def encode_pong(out: bytearray, message: Pong) -> None:
 
 
 def encode_synch(out: bytearray, message: Synch) -> None:
-    """Append a SYNCH."""
+    """Append to `out` a SYNCH message, which tells the receiver the sender's next sequence number."""
     out.append(SYNCH | R * message.reliable | S * message.s | U * (message.unacked is not None))
     out += vle(message.number)
     if message.unacked is not None:
@@ -163,7 +166,7 @@ def encode_synch(out: bytearray, message: Synch) -> None:
 
 
 def encode_acknack(out: bytearray, message: AckNack) -> None:
-    """Append an ACKNACK."""
+    """Append to `out` an acknowledgement (ACKNACK), which may also request retransmissions."""
     out.append(ACKNACK | M * (message.mask is not None))
     out += vle(message.number)
     if message.mask is not None:
@@ -171,7 +174,10 @@ def encode_acknack(out: bytearray, message: AckNack) -> None:
 
 
 def encode_data(out: bytearray, message: Data) -> None:
-    """Append one SDATA. Use `samples.encode_samples` for many."""
+    """Append to `out` one sample that names its resource by numeric ID (an SDATA message).
+
+    Use `samples.encode_samples` to encode many samples.
+    """
     out.append(SDATA | R * message.reliable | S * message.s | A * (message.prid is not None))
     out += vle(message.number) + vle(id_to_wire(message.rid))
     if message.prid is not None:
@@ -180,7 +186,7 @@ def encode_data(out: bytearray, message: Data) -> None:
 
 
 def encode_write_data(out: bytearray, message: WriteData) -> None:
-    """Append a WDATA."""
+    """Append to `out` one sample that names its resource by URI (a WDATA message)."""
     out.append(WDATA | R * message.reliable | S * message.s)
     out += vle(message.number)
     _write_octets(out, message.uri.encode("latin-1"))
@@ -196,13 +202,13 @@ def encode_declare(out: bytearray, message: Declare) -> None:
 
 
 def encode_fragment(out: bytearray, message: Fragment) -> None:
-    """Append one fragment of a sample, preceded by its marker."""
+    """Append to `out` one fragment of a large sample, preceded by a FRAGMENT header."""
     out += fragment_marker(message.base, message.total)
     encode(out, message.chunk)
 
 
 def encode_fragment_run(out: bytearray, message: FragmentRun) -> None:
-    """Append several fragments of a sample, preceded by one marker."""
+    """Append to `out` several consecutive fragments of a large sample, preceded by a single FRAGMENT header."""
     out.append(FRAGMENT | N | M)
     out += vle(message.base) + vle(message.total) + vle(message.chunk_size)
     encode(out, message.chunks)

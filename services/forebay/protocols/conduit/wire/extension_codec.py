@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 
 def read_batch(reader: Reader, head: int, conduit: int) -> BatchData:
-    """Read the body of a BDATA."""
+    """Decode a batch of samples (a BDATA message), whose first byte `head` has already been read."""
     number, rid = reader.number(), reader.id("the id of a resource")
     count = reader.count("the count of samples")
     if not head & A:
@@ -75,12 +75,15 @@ def read_reply(reader: Reader, head: int, conduit: int) -> Reply:
 
 
 def read_conduit_close(reader: Reader, head: int, conduit: int) -> ConduitClose:
-    """Read the body of a CONDUIT_CLOSE."""
+    """Decode the message that closes a channel (CONDUIT_CLOSE), whose first byte `head` has already been read."""
     return ConduitClose(conduit, bool(head & S), reader.number())
 
 
 def read_migrate(reader: Reader, head: int, conduit: int) -> Migrate:
-    """Read the body of a MIGRATE."""
+    """Decode a MIGRATE message, which moves a sender's samples to another channel.
+
+    Its first byte, `head`, has already been read.
+    """
     number, old = reader.number(), reader.vle("the old conduit", 256)
     rid = reader.id("the id of a resource") if head & I else None
     return Migrate(conduit, number, old, rid, reader.number(), reader.number())
@@ -108,7 +111,7 @@ def encode_selective_ack(out: bytearray, message: SelectiveAck) -> None:
 
 
 def encode_batch(out: bytearray, message: BatchData) -> None:
-    """Append a BDATA."""
+    """Append to `out` a batch of samples that share one sequence number (a BDATA message)."""
     out.append(BDATA | R * message.reliable | S * message.s | A * (message.prids is not None))
     out += vle(message.number) + vle(id_to_wire(message.rid)) + vle(len(message.payloads))
     prids = [b""] * len(message.payloads) if message.prids is None else [vle(id_to_wire(rid)) for rid in message.prids]
@@ -154,7 +157,10 @@ def encode_migrate(out: bytearray, message: Migrate) -> None:
 
 
 def fragment_marker(base: int, total: int) -> bytes:
-    """Return the marker that precedes each fragment of a sample."""
+    """Return the FRAGMENT header that precedes each fragment of a large sample.
+
+    `base` is the sequence number of the sample's first fragment, and `total` is the number of fragments.
+    """
     return bytes((FRAGMENT | N,)) + vle(base) + vle(total)
 
 

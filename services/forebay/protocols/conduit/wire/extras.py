@@ -53,14 +53,14 @@ DURABLE: Final = 121
 Such a subscriber stores samples before they are acknowledged. The property has no value.
 """
 EXTRAS: Final = 123
-"""Session property: the extras that the sender offers."""
+"""The ID of the handshake property that lists the protocol extensions which the sender offers."""
 HISTORY: Final = 125
 """The ID of the property with which a new subscriber asks for past samples.
 
 Its value is how many recent samples to send for each resource.
 """
 UNICAST: Final = 127
-"""Resource property without a value: the resource allows at most one subscriber."""
+"""The ID of the property that limits a declared resource to one subscriber. The property has no value."""
 LONG_NUMBER_BITS: Final = 28
 """Sequence number width that Forebay nodes prefer."""
 
@@ -72,9 +72,9 @@ class Extra(IntFlag):
     """A negotiable protocol extension."""
 
     FRAGMENTS = 1
-    """Samples larger than a datagram."""
+    """Support for samples that are larger than a datagram, which are sent in fragments."""
     AUTHENTICATION = 2
-    """Datagrams with a MAC."""
+    """Support for datagrams that are signed with a message authentication code (MAC)."""
     HISTORY = 4
     """Replay of recent samples to late subscribers."""
     LIVELINESS = 8
@@ -91,7 +91,7 @@ class Extra(IntFlag):
     Both apply only to channels that lead to a single peer.
     """
     RESUMPTION = 64
-    """Support for resuming a session after an outage, and for keeping it when a peer's address changes."""
+    """Support for resuming a session after an outage, even if the peer's address has changed."""
     DISCARDS = 128
     """Support for telling a sender, in acknowledgements, which of its samples no subscriber received."""
     FRAGMENT_RUNS = 256
@@ -112,10 +112,10 @@ class Extras(NamedTuple):
     largest_sample: int = 0
     """Maximum size in bytes of a fragmented sample. After negotiation, the peer's limit."""
     conduits: int = 0
-    """The number of multicast channels that a node has, or 0 if it has not stated that.
+    """How many multicast channels a node has, or 0 if it has not stated that.
 
-    After negotiation, this is the peer's value. It is also the number of that node's unicast channel, which is numbered
-    after its multicast channels.
+    After negotiation, this is the peer's value. The value is also the channel number of that node's unicast channel,
+    which comes after its multicast channels.
     """
 
 

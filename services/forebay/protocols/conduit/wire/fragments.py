@@ -64,9 +64,9 @@ class Reassembler:
         return fragment.number == fragment.base
 
     def add(self, fragment: Fragment) -> Data | WriteData | None:
-        """Add the next fragment.
+        """Add the next fragment, and return the complete sample if this was its last fragment, or else None.
 
-        If it is the last, return the complete sample under that fragment's sequence number.
+        The returned sample has the sequence number of its last fragment.
         """
         position = (fragment.number - fragment.base) & self._mask
         if self._whole is not None:

@@ -9,7 +9,10 @@ from typing import Final
 ID_MASK: Final = 0x1F
 
 S: Final = 0x20
-"""Flag of numbered messages and SYNCH that requests an immediate acknowledgement."""
+"""Header flag that requests an immediate acknowledgement.
+
+It applies to SYNCH, and to all messages with a sequence number except MIGRATE.
+"""
 M: Final = 0x20
 """A header flag with two meanings.
 
@@ -94,7 +97,7 @@ This Forebay extension is sent directly before the acknowledgement of those samp
 EXTENSION_IDS: Final = frozenset(
     {BDATA, QUERY, PULL, CONDUIT_CLOSE, FRAGMENT, MIGRATE, REPLY, AUTHENTICATED, SACK, DISCARD}
 )
-"""The IDs of the message types that may be sent only after negotiating a protocol extension.
+"""The IDs of the message types that belong to protocol extensions.
 
 A device that runs the zhe C library resets its session if it receives one.
 """

@@ -103,7 +103,7 @@ class Period(NamedTuple):
     period: int
     """Time between the starts of two windows, in milliseconds."""
     duration: int
-    """Milliseconds for which samples may be delivered in each period. It is shorter than the period."""
+    """Milliseconds for which samples may be delivered in each period. 0 means for the whole period."""
 
 
 class ResourceDeclaration(NamedTuple):
@@ -227,7 +227,7 @@ class Scout(NamedTuple):
     """Discovery request."""
 
     mask: int
-    """Roles sought, as `Role` bits."""
+    """The roles of the nodes that the sender is looking for, as bits of `Role`."""
     properties: Properties = ()
 
 
@@ -248,7 +248,10 @@ class Open(NamedTuple):
     peer_id: bytes
     """The peer ID of the node that wants to open the session, 1 to 16 bytes."""
     lease: int
-    """Time that the sender counts as alive after its last datagram, in units of 100 ms; 0 never expires."""
+    """The session timeout: for how long peers consider the sender alive after its last datagram.
+
+    The unit is 100 ms. 0 means that the session never times out.
+    """
     locators: tuple[str, ...] = ()
     properties: Properties = ()
 
@@ -261,7 +264,10 @@ class Accept(NamedTuple):
     accepter: bytes
     """Peer id of the sender."""
     lease: int
-    """The sender's lease, in units of 100 ms; 0 never expires."""
+    """The session timeout: for how long peers consider the sender alive after its last datagram.
+
+    The unit is 100 ms. 0 means that the session never times out.
+    """
     properties: Properties = ()
 
 
@@ -326,11 +332,14 @@ class SelectiveAck(NamedTuple):
     announced: int = 0
     """Number of samples, counted from `number`, that the receiver knows to have been sent.
 
-    It is set only in a reply to the sender's status message (SYNCH). Any of those samples that are not listed in `held`
-    have been lost.
+    It is set only in a reply to the sender's status message (SYNCH). The sender treats those of the samples that the
+    receiver has not acknowledged as lost.
     """
     held: tuple[tuple[int, int], ...] = ()
-    """Ascending ranges, each excluding its end, of the samples that the receiver has buffered."""
+    """The samples that the receiver has buffered, as ascending (start, end) ranges that exclude the end.
+
+    The values are offsets from the sequence number `number`.
+    """
 
 
 class DiscardAck(NamedTuple):
@@ -365,9 +374,12 @@ class Data(NamedTuple):
     s: bool
     number: int
     rid: int
-    """The numeric ID that the receiver has subscribed to. It stands for a URI or a URI pattern."""
+    """The numeric ID that the sample is sent under. It stands for a URI or a URI pattern.
+
+    If `prid` is None, this is the published resource. Otherwise it is the ID that the receiver has subscribed to.
+    """
     prid: int | None
-    """The ID of the resource that was published, if the receiver subscribed under another ID (`rid`).
+    """The ID of the resource that was published, or None if that is `rid`.
 
     The special value 0 marks the end of the samples that are sent in reply to a PULL, or of a replayed history.
     """
@@ -449,7 +461,7 @@ class Pull(NamedTuple):
 
 
 class Query(NamedTuple):
-    """A query to the handlers of matching resources."""
+    """QUERY: a request that the receiver passes to its query handlers which match `uri`."""
 
     conduit: int
     s: bool
@@ -481,7 +493,7 @@ class Reply(NamedTuple):
     query: int
     """ID chosen by the requester."""
     uri: str
-    """The resource; empty in the final reply."""
+    """The URI of the resource that this reply is about. It is empty in the final reply."""
     payload: bytes
 
     @property
@@ -491,7 +503,7 @@ class Reply(NamedTuple):
 
 
 class ConduitClose(NamedTuple):
-    """The sender's last message on this conduit."""
+    """CONDUIT_CLOSE: tells the receiver that the sender will send nothing more on this channel (conduit)."""
 
     conduit: int
     s: bool
@@ -521,7 +533,7 @@ class Migrate(NamedTuple):
     The receiver accepts the move only after it has received all messages before that number.
     """
     unreliable_next: int
-    """Next sequence number of the old conduit's unreliable channel."""
+    """The sequence number that the next unreliable message on the old channel would have had."""
 
     @property
     def reliable(self) -> bool:
@@ -582,7 +594,7 @@ class FragmentRun(NamedTuple):
         return -(-len(self.chunks.payload) // self.chunk_size)
 
     def fragment(self, index: int, mask: int) -> Fragment:
-        """Return one fragment of the run. Sequence numbers wrap at `mask`."""
+        """Return this message's fragment at `index` as a separate `Fragment`. Sequence numbers wrap at `mask`."""
         start = index * self.chunk_size
         payload = self.chunks.payload[start : start + self.chunk_size]
         chunk = self.chunks._replace(number=(self.number + index) & mask, payload=payload)
@@ -621,7 +633,7 @@ class Fragment(NamedTuple):
 
 
 ExtensionMessage: TypeAlias = BatchData | Pull | Query | Reply | ConduitClose | Migrate | Fragment
-"""The message types that require negotiated protocol extensions."""
+"""The message types that have one sequence number and require a negotiated protocol extension."""
 SessionMessage: TypeAlias = Scout | Hello | Open | Accept | Close | KeepAlive | Ping | Pong
 """The message types that manage a session, and so have no channel."""
 NumberedMessage: TypeAlias = Data | WriteData | Declare | ExtensionMessage

@@ -87,7 +87,10 @@ class Reader:
         return self.octets(name).decode("latin-1")
 
     def count(self, name: str) -> int:
-        """Read the length of a list whose items take at least one octet each."""
+        """Read the number of items in a list.
+
+        Each item takes at least one byte, so `UnreadableError` is raised if the number exceeds the bytes that remain.
+        """
         found = self.vle(name)
         left = len(self.data) - self.at
         if found > left:

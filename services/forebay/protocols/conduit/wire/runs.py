@@ -1,4 +1,4 @@
-"""A fast decoder for the common case of datagrams that hold only consecutive samples of one resource.
+"""A fast decoder for datagrams that hold only consecutive samples of one resource, or fragments of one sample.
 
 It handles reliable samples only. After one sample message, the header bytes of the next one can be predicted, and
 comparing bytes is faster than decoding them. No message object is created for each sample. This decoder stops at the

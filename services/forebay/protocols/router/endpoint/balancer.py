@@ -4,9 +4,9 @@ The sender chooses the member, because only the sender knows whether a message h
 members, it sends a discovery request that routers forward to the whole group. It then sends each message directly to
 one member, with the usual confirmation and duplicate detection.
 
-In every answer, a member reports how many unhandled messages it has from all senders. That report can be outdated, and
-several senders can choose the same idle member at once. A member may therefore decline a message if the sender wrongly
-believed it to be idle.
+When a member answers a discovery request or finishes a message, it reports how many unhandled messages it has from all
+senders. That report can be outdated, and several senders can choose the same idle member at once. A member may
+therefore decline a message if the sender wrongly believed it to be idle.
 
 Failures are handled as follows:
 
@@ -14,7 +14,7 @@ Failures are handled as follows:
 - If a member crashes, its messages are not sent again, because it may have handled them.
 - The same applies if the member is a `Subscribe` stream and its router crashes. When the subscriber reconnects, its new
   stream refuses retransmissions of those messages.
-- If a member declines a message, another member gets it. Later messages can overtake the declined message.
+- If a member declines a message, the sender chooses a member again. Later messages can overtake the declined one.
 """
 
 import asyncio
@@ -69,7 +69,7 @@ _IS_ACTIVE = attrgetter("active")
 _TRY_ANOTHER = (DROP_NO_RECIPIENT, DROP_SHUTDOWN, DROP_NO_NETWORK)
 """The failure reasons after which a load-balanced message is sent to another member of the group.
 
-Each of them shows that the chosen member is gone and has not handled the message.
+Each of them shows that the chosen member is gone, stopping or unreachable, and has not handled the message.
 """
 
 
@@ -80,7 +80,7 @@ class OutboxPool(Protocol):
         """Create a buffer (outbox) for the unacknowledged messages sent to `recipient`, a member of `group`."""
 
     def close_outbox(self, outbox: Outbox) -> None:
-        """Discard an empty outbox."""
+        """Discard a send buffer (outbox) that has no unacknowledged messages left."""
 
 
 class Job(NamedTuple):
@@ -108,7 +108,7 @@ class _Member:
     """
     active: bool = True
     unhandled: int = 0
-    """Number of this balancer's messages that the member has not handled yet."""
+    """Number of messages that this load balancer has sent to the group member, and that are not handled yet."""
     others: int = 0
     """Number of messages from other senders that this group member has yet to handle, as it last reported."""
     reported: float = 0.0
@@ -120,7 +120,7 @@ class _Member:
     """The maximum number of this sender's messages that the group member may currently have unhandled.
 
     The limit starts at 1, unless the member has asked for many messages at once. It grows with each message that the
-    member handles. A member that is stuck therefore ties up only a few messages.
+    member handles, up to the sender's `prefetch` setting. A member that is stuck therefore ties up only a few messages.
     """
 
     def rank(self) -> tuple[float, float]:
@@ -193,10 +193,10 @@ class Balancer:
         It is the earliest deadline among the messages that were waiting for a member at that time.
         """
         self._last_served = now
-        """The start of the timeout after which waiting messages are dropped because the group has no member.
+        """The time from which the load balancer counts how long its messages have waited for any group member.
 
-        It is the last time at which the group had a member, no message needed one, or the search had not yet reached
-        the group's routers.
+        If no member answers in time, the waiting messages are dropped. The time is reset while the group has a member,
+        while no message is waiting, and while the search for members has not reached the group's routers.
         """
         self._reached = False
         """Whether the search for group members has reached the routers of the group's domain.
@@ -215,7 +215,7 @@ class Balancer:
         return not (self._backlog or any(member.unhandled for member in self._members.values()))
 
     def threads(self) -> list[str]:
-        """Return the addresses of the members that have unhandled messages of this balancer."""
+        """Return the addresses of the group members that have yet to handle messages from this load balancer."""
         return [address for address, member in self._members.items() if member.unhandled]
 
     def uses(self, incarnation: int) -> bool:

@@ -45,14 +45,15 @@ class BroadcastFlow:
             self.with_backlog.discard(thread)
 
     def forget(self, thread: Mailbox) -> None:
-        """Discard the state of a thread that has ended."""
+        """Stop tracking the buffered broadcasts of a Router thread (message endpoint) that has ended."""
         self._held.discard(thread)
         self.with_backlog.discard(thread)
 
     def received(self, thread: Mailbox) -> None:
         """Check a Router thread's queue after broadcasts have arrived.
 
-        If the queue has reached its limit, ask the router to buffer the thread's later broadcasts.
+        If the queue has reached its limit, and the router can buffer broadcasts, ask it to buffer the thread's later
+        ones.
         """
         if self.router_holds and thread not in self._held and thread.queue.broadcast_fill >= 1:
             self._held.add(thread)

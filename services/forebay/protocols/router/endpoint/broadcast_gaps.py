@@ -30,8 +30,8 @@ class _Stream:
         self.is_interrupted = False
         """Whether a gap before this sender's next broadcast would be caused by a reconnect to the router.
 
-        It is set at a reconnect and cleared by the next broadcast, unless the router had buffered that one for a slow
-        endpoint.
+        It is set at a reconnect and cleared by the next broadcast. A broadcast that the router had buffered for a slow
+        endpoint, or an urgent one that overtakes that buffer, does not clear it.
         """
         self.behind: dict[str, int] = {}
         """The next expected sequence number for each slow Router thread, by thread name.

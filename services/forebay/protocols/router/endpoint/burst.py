@@ -8,7 +8,10 @@ yields after it and lets that thread's handler keep up.
 from time import monotonic
 
 UNBATCHED_CALLS = 16
-"""Number of `drain` calls at the start of a sending loop that all yield, so that a few messages leave at once."""
+"""Number of `drain` calls at the start of a sending loop that always yield to the event loop.
+
+A sender with only a few messages therefore has them sent at once, instead of batched.
+"""
 BATCH_CALLS = 512
 BATCH_SECONDS = 0.002
 """Maximum time for which a tight sending loop runs without yielding. It also yields every `BATCH_CALLS` calls."""

@@ -42,7 +42,7 @@ log = LibraryLogger(__name__)
 
 
 class DispatchHost(ProbeHost, Protocol):
-    """The part of a process that its dispatcher uses."""
+    """The attributes and methods of a client process that `InboundDispatcher` needs to deliver messages."""
 
     name: str
     threads: dict[str, Thread]
@@ -214,9 +214,16 @@ class InboundDispatcher:
         return True
 
     def _probe(self, probe: pb.Parcel) -> None:
-        """Answer a sender's query about messages for which it is still awaiting an acknowledgement or reply.
+        """Handle a probe: a sender's query about messages for which it still awaits an acknowledgement or reply.
 
-        The answer tells the sender which messages to retransmit, or which to stop waiting for.
+        An answer tells the sender which messages to retransmit, or which to stop waiting for. The first matching case
+        applies:
+
+        - If the recipient does not exist, the probe is refused. A `MULTICAST` probe gets no answer in that case.
+        - A `REQUEST` probe is answered only if messages may have gone to an earlier thread with the recipient's name.
+        - A `CONFIRM` probe is answered only if the queried range starts with 1 to `MAX_RECEIPT_COUNT` messages that are
+          no longer pending here. Their acknowledgement is taken to be lost, so their outcome is reported as unknown.
+        - Any other probe is always answered, with the first missing message or with how far messages are acknowledged.
         """
         thread = self._process.local(probe.recipient)
         if thread is None:
@@ -369,7 +376,7 @@ class InboundDispatcher:
             thread.clear_alarm(ALARM_GROUP_OVERFLOW)
 
     def signal(self, signal: pb.Signal) -> None:
-        """Handle a flow control signal."""
+        """Handle a flow control signal for a Router thread, such as pause, resume or a deadlock probe."""
         thread = self._process.local(signal.recipient)
         if signal.kind == pb.SIGNAL_KIND_NTF_XON:
             if thread is None or thread.admits(signal.sender):

@@ -1,4 +1,7 @@
-"""Errors of threads and their messages. Errors returned by a router are `ServiceError`s."""
+"""The errors raised by Router threads (named message endpoints), such as when a message is dropped.
+
+A failure to connect to a router is raised as `ServiceError` instead.
+"""
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.events import Dropped, OutcomeUnknown, Undelivered
@@ -7,7 +10,7 @@ from forebay.util.aliases import renamed
 
 
 class ThreadError(ClientError):
-    """Base of the errors of this package."""
+    """Base class of the errors about Router threads (named message endpoints) and their messages."""
 
 
 class RegistrationError(ThreadError):
@@ -50,9 +53,9 @@ def delivery_error(event: Undelivered) -> ThreadError:
 
 
 class SendBufferFullError(ThreadError):
-    """Too many bytes to one recipient are unacknowledged, because the sender does not await `Thread.drain`.
+    """A message was not sent, because too many bytes sent to its recipient are still unacknowledged.
 
-    The message was not sent.
+    To avoid this error, await `Thread.drain` between sends.
     """
 
     @renamed(octets="size")

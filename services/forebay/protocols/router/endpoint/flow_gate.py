@@ -41,14 +41,17 @@ ROUTER = ""
 It is listed while the router buffers broadcasts for the endpoint, so that the router is told when there is room again.
 """
 PROBES_PER_BLOCK_LIMIT = 4
-"""A paused sender checks at least this many times per `block_limit` that its recipient is alive."""
+"""Minimum number of times per `block_limit` timeout that a paused sender checks if its recipient is alive."""
 PROMPT_PROBE_SECONDS = 0.005
-"""The shortest delay between deadlock probes. Threads that wait for each other stand still until a probe returns."""
-STEP_FACTOR = 4
-"""The factor by which a sender's deadlock allowance grows each time that the deadlock recurs.
+"""Minimum seconds between the probes with which a paused Router thread checks for a deadlock.
 
-The allowance is the number of messages that the sender may send to a full recipient in order to break a deadlock. It is
-capped at a quarter of the limit or of the length of the sender's own queue, whichever is larger.
+It is short, because threads that wait for each other make no progress until a probe has detected that.
+"""
+STEP_FACTOR = 4
+"""The factor by which a paused sender's allowance grows each time that the same deadlock recurs.
+
+The allowance is the number of messages that the sender may send to its full recipient to break the deadlock. It is
+capped at a quarter of the sender's queue limit or of its current queue length, whichever is larger.
 """
 RECOVERY_INTERVALS = 2
 """How long a stalled recipient must keep making progress before the alarm about it is cleared.
@@ -67,7 +70,7 @@ class SendWindow(Protocol):
     nbytes: int
     full: bool
     awaits_handler: bool
-    """Whether a message occupies the window until the recipient has handled it, and not just received it."""
+    """Whether a message stays in this send window until it is handled, rather than only until it is received."""
 
     def threads(self) -> list[str]:
         """Return the addresses of the endpoints whose acknowledgements would free space in this window."""
@@ -95,10 +98,7 @@ class Wait:
     stops_producers: bool = True
     may_be_stalled: bool = False
     step: int = 0
-    """The size of the last `allowance` that was granted to break a deadlock, in messages.
-
-    An allowance lets a paused sender send to a full recipient.
-    """
+    """How many messages the paused sender was last allowed to send to the full recipient to break a deadlock."""
     round: int = 0
     """The value of `FlowGate.round` when the sender was last allowed to send to break a deadlock.
 
@@ -129,7 +129,7 @@ class FlowGate:
         once more, with no addresses, when the last stall ends.
         """
         self.paused = False
-        """Whether the thread is waiting for any recipient or send window."""
+        """Whether this Router thread is paused, because a recipient's queue or a send window is full."""
         self.held = False
         """Whether flow control currently keeps this Router thread's handler from handling further messages."""
         self.released_at = 0.0
@@ -138,9 +138,10 @@ class FlowGate:
         self.round = 0
         """The number of times that the thread has sent deadlock probes to the recipients that it waits for."""
         self.waiters: dict[str, None] = {}
-        """The addresses of the senders that this Router thread has paused because its queue is full.
+        """The addresses of the senders that this Router thread has paused, in the order in which they were paused.
 
-        They are in the order in which they were paused.
+        A sender is paused because this thread's queue is full, or while a deadlock is being broken. The placeholder
+        `ROUTER` stands for the router.
         """
         self.cycle_senders: set[str] = set()
         """The addresses of the senders that wait for this named thread as part of a deadlock.
@@ -148,10 +149,11 @@ class FlowGate:
         The set is empty unless this thread must send to a full queue to break that deadlock.
         """
         self.awaiting_fill = 0.0
-        """The highest queue fill level among endpoints whose handlers have been waiting for this endpoint.
+        """How full the fullest queue is among the endpoints whose handlers have been waiting for this endpoint.
 
-        Deadlock detection lets the endpoint with the fullest queue proceed, and treats this endpoint as at least this
-        full. The value is reset whenever this endpoint is allowed to send in order to break a deadlock.
+        To break a deadlock, the endpoint with the fullest queue is allowed to continue. In that comparison, this
+        endpoint counts as at least this full. The value is reset whenever this endpoint is allowed to send in order to
+        break a deadlock.
         """
         self._settings = settings
         self._limits = limits
@@ -285,8 +287,8 @@ class FlowGate:
     def sent(self, cause: str | SendWindow, nbytes: int) -> None:
         """Record that a paused sender has sent a message to a full recipient or send window (`cause`).
 
-        A handler may be allowed a few such messages, for example to break a deadlock, and this message is deducted from
-        that allowance. Replies are not deducted.
+        A handler may be allowed a few such messages, for example to break a deadlock. A message from a handler is
+        deducted from that allowance, and a large message counts as several. Do not call this for replies.
         """
         if (wait := self.waits.get(cause)) is None:
             return
@@ -311,7 +313,7 @@ class FlowGate:
             _release(self._producers, unconditionally=self.paused)
 
     async def drain(self, thread: Destination) -> None:
-        """Wait until the gate's thread may send again or has ended."""
+        """Wait until flow control lets this Router thread send again, or until the thread has ended."""
         if not self._stops_caller():
             # Yield, so that a tight send loop does not starve other tasks.
             await asyncio.sleep(0)
@@ -330,7 +332,7 @@ class FlowGate:
                 raise
 
     async def drain_until_room(self, thread: Destination) -> None:
-        """Wait until the thread may send again, even if a recipient has stalled or does not answer."""
+        """Wait until the thread may send again. Keep waiting even if a recipient has stalled or does not answer."""
         for wait in self.waits.values():
             wait.stops_producers = True
             if not wait.step:
@@ -376,7 +378,10 @@ class FlowGate:
         self._arm(0)
 
     def _arm(self, delay: float) -> None:
-        """Schedule the flow control timer to fire within `delay` seconds, unless it is already due earlier."""
+        """Schedule the flow control timer, unless it is already due earlier.
+
+        `delay` is in seconds. It is capped by the flow settings, and raised to at least `PROMPT_PROBE_SECONDS`.
+        """
         loop, settings = asyncio.get_running_loop(), self._settings
         delay = min(delay, settings.max_probe_interval, settings.block_limit / PROBES_PER_BLOCK_LIMIT)
         due = loop.time() + max(delay, PROMPT_PROBE_SECONDS)

@@ -13,7 +13,7 @@ M = TypeVar("M", bound=Message)
 STATUS = 1 << 31
 """The bit in a frame's size that marks the frame as the `google.rpc.Status` that ends a stream."""
 MAX_UNREAD_BYTES = 256 * 1024
-"""Size of the complete, unread messages at which the socket is no longer read."""
+"""Total bytes of received but unread messages above which reading from the socket is paused."""
 CLOSE_SECONDS = 5.0
 """Seconds that the other side has to read the remaining data before a closing connection is aborted."""
 _SIZE = Struct(">I")
@@ -42,7 +42,10 @@ class FrameSplitter:
         self._needed = 0
 
     def feed(self, data: bytes) -> list[bytes]:
-        """Return the frames that the data completes. Raises `FrameError`."""
+        """Add received bytes, and return the message frames that are now complete.
+
+        A status frame is stored in `status` instead. Raises `FrameError` if a frame exceeds the size limit.
+        """
         if self._partial:
             self._partial += data
             if len(self._partial) < self._needed:
@@ -175,7 +178,7 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
         self.transport = cast("asyncio.Transport", transport)
 
     def data_received(self, data: bytes) -> None:
-        """Pass on or queue the complete messages."""
+        """Split received bytes into messages, and pass each to the `accept` callback or queue it for the reader."""
         if self._ended:
             return
         try:
@@ -203,7 +206,7 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
         self._end()
 
     def pause_writing(self) -> None:
-        """Stop pulling messages."""
+        """Stop fetching outgoing messages from the `pull` callback, because the socket's write buffer is full."""
         self._blocked = True
 
     def resume_writing(self) -> None:

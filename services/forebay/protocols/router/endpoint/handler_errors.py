@@ -18,13 +18,16 @@ from forebay.util.library_log import LibraryLogger
 OnError: TypeAlias = Literal["stop", "reject"]
 
 LOG_SECONDS = 10.0
-"""Minimum time between two log entries for the failures of one thread, because any sender can cause them."""
+"""Minimum seconds between two log entries about exceptions from one Router thread's handler.
+
+The limit is needed because any sender can cause such exceptions.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class FailureLog:
-    """Logs the exceptions of one thread's handler, with their total."""
+    """Logs the exceptions from one Router thread's handler at a limited rate, with a running count of them."""
 
     def __init__(self, monotonic: Callable[[], float]) -> None:
         self._monotonic = monotonic

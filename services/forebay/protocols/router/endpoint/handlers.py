@@ -346,7 +346,10 @@ async def finish_call(result: object, message: Message) -> None:
 
 
 async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEvent | None, pool: Executor) -> None:
-    """Handle events and messages with a blocking handler in the OS thread of `pool`, and then shut `pool` down."""
+    """Pass a Router thread's messages to a blocking handler in the OS thread of `pool`, until the thread stops.
+
+    Events are passed to `on_event` on the event loop. At the end, `pool` is shut down.
+    """
     loop = asyncio.get_running_loop()
     facade = BlockingThread(thread, loop)
     try:

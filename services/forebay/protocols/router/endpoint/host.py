@@ -43,7 +43,7 @@ from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
 TICK_SECONDS = 0.5
-"""Interval of the checks for overdue receipts and idle recipients."""
+"""Seconds between a process's periodic checks, such as for overdue acknowledgements and idle recipients."""
 RECEIPT_POLL_SECONDS = 0.01
 _UNHANDLED = Failure(DROP_SHUTDOWN, "the thread ended before it handled this message")
 _INTERRUPTED = Failure(OUTCOME_UNKNOWN, "the thread ended while it was handling this message")
@@ -63,10 +63,13 @@ class Transport(Protocol):
     """Carries a process's requests to its router, and the responses back."""
 
     attached: asyncio.Event
-    """Set while the process is attached."""
+    """An event that is set while the process is connected to a router."""
 
     async def run(self) -> None:
-        """Stay attached until the process leaves. Raises `ServiceError` if no router accepts it."""
+        """Keep the process connected to a router until `leave` is called.
+
+        Raises `ServiceError` if no router accepts the process.
+        """
 
     def leave(self) -> None:
         """Disconnect from the router cleanly.
@@ -125,7 +128,10 @@ class BaseProcess:
         """Number of sent messages that may or may not have been handled, counted since the last warning about them."""
         self._unheard = UnheardFailures()
         self._failed_at_end = 0
-        """Sent messages that have failed since the process began to end."""
+        """Number of failure events for messages sent by this process since its shutdown began.
+
+        Failures that were reported to a waiting caller are not counted.
+        """
         self._has_joined_group = False
         self._is_removed = False
         """Whether the router has confirmed, during shutdown, that it unregistered this process's endpoints.
@@ -516,7 +522,10 @@ class BaseProcess:
             self._refused = {thread for thread in self._refused if not thread.ended.done()}
 
     async def _tick(self) -> None:
-        """Periodically ask for overdue receipts and discard the state of idle recipients."""
+        """Run the process's periodic checks every `TICK_SECONDS`, until cancelled.
+
+        For example, ask recipients about overdue acknowledgements, and discard the send state for idle recipients.
+        """
         pruned = probed = self.now
         while True:
             await self.clock.sleep(TICK_SECONDS)
@@ -592,7 +601,7 @@ class ThreadSupervisor:
 
     def __init__(self, process: BaseProcess) -> None:
         self.is_ending = False
-        """Whether the program has left the process's `async with` block."""
+        """Whether the process has begun to shut down, because the program has left its `async with` block."""
         self.unhandled = 0
         """Number of received messages that were discarded unhandled when their Router threads stopped.
 

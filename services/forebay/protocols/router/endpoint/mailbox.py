@@ -59,7 +59,7 @@ _ENDING = Failure(DROP_SHUTDOWN, "the thread is ending")
 
 
 class MailboxHost(Protocol):
-    """The part of `Process` that a mailbox uses."""
+    """The attributes and methods of a client process that the receiving half of a Router thread needs."""
 
     domain: str
     settings: ProcessSettings
@@ -67,7 +67,7 @@ class MailboxHost(Protocol):
     outgoing: RequestBuffer
 
     def count_unknown(self, messages: int) -> None:
-        """Record messages whose outcome is unknown."""
+        """Count sent messages that may or may not have been handled by their recipients."""
 
     def note_failure(self, event: Undelivered, *, is_heard: bool) -> None:
         """Record that a sent message has failed while no caller was waiting for its outcome.
@@ -132,7 +132,7 @@ class Mailbox(ABC):
         self.has_listener = False
         """Whether this Router thread has an `on_event` callback that will receive its queued events. Internal."""
         self.has_handler = False
-        """Whether the thread takes messages from its queue."""
+        """Whether this Router thread has a handler that takes the messages from its queue."""
         self.discards_unawaited_replies = False
         """Whether `Thread.reply` does nothing when it is given a message that is not a request.
 
@@ -206,9 +206,10 @@ class Mailbox(ABC):
 
     @property
     def expects_successor(self) -> bool:
-        """Whether the endpoint is draining, but still accepts the messages that are addressed directly to it.
+        """Whether this endpoint is in the state `LEAVING`, in which a successor is expected to take over its name.
 
-        A successor with the same name is expected to receive them. Internal, but kept because release 0.9.0 had it.
+        It still accepts the messages that are addressed directly to it, so that the successor can receive them.
+        Internal, but kept because release 0.9.0 had it.
         """
         return self.state is LEAVING
 
@@ -227,8 +228,8 @@ class Mailbox(ABC):
     def accepts(self, arrival: Arrival, upstream: Upstream = NO_UPSTREAM) -> bool:
         """Return whether this endpoint accepts messages of the kind `arrival` in its current lifecycle state.
 
-        `upstream` contains the endpoints whose handlers led to the message. During a shutdown, this endpoint refuses
-        the message if it is among them, unless the message is a reply. This breaks message loops. Internal.
+        `upstream` contains the endpoints whose handlers led to the message. During a shutdown, this endpoint accepts
+        only replies if it is among them, which breaks message loops. The same applies if it has no handler. Internal.
         """
         if arrival not in ACCEPTED[self.state]:
             return False
@@ -281,10 +282,11 @@ class Mailbox(ABC):
         return self.settlements.is_pushed(message) or self._process.local(message.sender) is not None
 
     def has_work(self) -> bool:
-        """Return whether this Router thread still has messages to handle or acknowledge.
+        """Return whether this Router thread still has messages or events to handle, or messages to acknowledge.
 
-        This is checked while its process shuts down. Messages from other processes that the handler had already
-        received when the shutdown began do not count as waiting for an acknowledgement. Internal.
+        This is checked while its process shuts down. It is False if the thread has no handler or has stopped. Messages
+        from other processes that the handler had already received when the shutdown began do not count as waiting for
+        an acknowledgement. Internal.
         """
         if not self.has_handler or self.state >= STOPPED:
             return False
@@ -340,7 +342,10 @@ class Mailbox(ABC):
         return is_accepted
 
     def return_jobs(self) -> None:
-        """Return the queued load-balanced messages to their senders, for other group members. Internal."""
+        """Return the queued load-balanced messages to their senders, for other group members.
+
+        A message that may have been retransmitted stays in the queue. Internal.
+        """
         for message in self.queue.remove(self.settlements.is_returnable):
             self.return_job(message)
 
@@ -414,10 +419,9 @@ class Mailbox(ABC):
         return self.ending or (self.queue.low and not self.gate.holds_back(sender))
 
     def threads(self) -> list[str]:
-        """Return a list that contains only this endpoint's address.
+        """Return a list that contains only this endpoint's address, for use by deadlock detection.
 
-        Deadlock detection uses it to find out which endpoint a handler is waiting for while it awaits this endpoint's
-        `drain`. Internal.
+        A handler that awaits this endpoint's `drain` counts as waiting for that address. Internal.
         """
         return [self.address]
 
@@ -452,7 +456,7 @@ class Mailbox(ABC):
             self.turn = None
 
     def is_expired(self, message: Message) -> bool:
-        """Return whether the deadline of a request that has one has passed. Internal."""
+        """Return whether a request's deadline has passed. Call this only for a message with a deadline. Internal."""
         return message.head.deadline <= self._process.clock.monotonic()
 
     def drop_expired(self, message: Message) -> None:
@@ -481,7 +485,10 @@ class Mailbox(ABC):
             self.dropped(undelivered(failure, message.marker, message.recipient), message.head.flags)
 
     def notify(self, event: Event) -> None:
-        """Queue an event, such as a failed send or a crashed process, for the `on_event` callback. Internal."""
+        """Queue an event, such as a failed send or a crashed process, for the `on_event` callback.
+
+        The event is not queued if this endpoint is ending and has no such callback. Internal.
+        """
         if not isinstance(event, Crashed):
             self._process.note_failure(event, is_heard=self.has_listener)
         if self.has_listener or not self.ending:

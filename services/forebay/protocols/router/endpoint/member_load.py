@@ -10,9 +10,10 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import RETRANSMITTED
 
 QUICK_SECONDS = 0.005
-"""A group member that handles messages in fewer seconds than this never declines a message.
+"""The handling time in seconds below which a busy group member does not decline messages.
 
-Waiting for it is faster than trying another member.
+Both its previous message and, so far, its current one must have taken less than this. Waiting for such a member is
+faster than trying another one.
 """
 MAX_DECLINED = 4096
 """Maximum number of senders for which a busy group member remembers the last message that it declined.
@@ -41,8 +42,8 @@ class MemberLoad:
         self.defers: Callable[[pb.Parcel], bool] | None = None
         """A callback that decides whether this group member postpones its answer to a sender's search.
 
-        Senders search for group members before they load-balance messages. The answer is postponed while the member
-        would refuse that sender's messages.
+        Senders search for group members before they load-balance messages. The answer is postponed while the member is
+        full or would hand that sender's messages back.
         """
         self._deferred: dict[tuple[str, int], Callable[[], None]] = {}
         self._monotonic = monotonic
@@ -68,7 +69,7 @@ class MemberLoad:
         self._progressed = self._monotonic()
 
     def finished(self) -> None:
-        """Note that the thread has handled a message."""
+        """Record that this group member has finished handling a message, and whether that was quick."""
         now = self._monotonic()
         self._quick, self._progressed = now - self._progressed < QUICK_SECONDS, now
 

@@ -108,7 +108,7 @@ class OutboxRegistry:
                 balancer.drop_backlog(balancer.next, failure)
 
     def unresolved(self) -> int:
-        """Return the number of this process's outgoing messages that have neither been acknowledged nor failed."""
+        """Return a lower bound on the number of this process's outgoing messages that have no outcome yet."""
         sent = sum(outbox.unresolved for outbox, _ in self._outboxes.values())
         return sent + sum(balancer.waiting for balancer, _ in self.balancers.values())
 

@@ -87,13 +87,16 @@ class OutcomeReporter(Mailbox):
         self.gate.received(outbox)
 
     def abandon_requests(self, crashed: Container[str], extra: str) -> None:
-        """Stop waiting for replies from threads that had received the requests before they crashed. Internal."""
+        """Fail the requests that await a reply from a Router thread whose address is in `crashed`.
+
+        Their outcome is reported as unknown. Recipients that run in this process are exempt. Internal.
+        """
         self._requests.abandon(
             lambda outbox, _: outbox.recipient in crashed and self._process.local(outbox.recipient) is None, extra
         )
 
     def probe_requests(self) -> None:
-        """Ask each recipient that has not yet replied to a request whether it still exists.
+        """Ask each recipient that has received a request, but has not replied yet, whether it still exists.
 
         Routers announce when a recipient crashes, but not when it ends normally, so the sender has to ask. Internal.
         """

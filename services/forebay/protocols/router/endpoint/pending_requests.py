@@ -22,7 +22,10 @@ It is small enough that JavaScript clients can represent the numbers exactly.
 
 
 class PendingRequests:
-    """Requests of one thread that await a reply, by correlation number."""
+    """Tracks the requests that one Router thread has sent and that await a reply.
+
+    Each request gets a correlation number, by which its reply is recognized.
+    """
 
     def __init__(self) -> None:
         # Replies are addressed by name, so those for an earlier thread of this name arrive here too.

@@ -30,14 +30,14 @@ MAX_INCARNATIONS = 2**24
 A thread needs a separate ID for each recipient that it sends to.
 """
 ECHO_SECONDS = 2.0
-"""Seconds for which a process waits to receive a multicast that it has sent itself.
+"""Seconds for which a process that is shutting down waits to receive a multicast that it has sent itself.
 
 The router delivers a multicast to all group members, including those in the sending process.
 """
 
 
 class SenderHost(MailboxHost, Protocol):
-    """The part of `Process` that a thread uses to send."""
+    """The attributes and methods of a client process that a Router thread needs in order to send messages."""
 
     now: float
     epoch: int
@@ -72,13 +72,13 @@ class Recipient:
         self.outbox: Outbox | None = None
         """The send buffer for messages that go to this recipient through the router; None until one is sent."""
         self.sequence = 0
-        """Sequence number of the last locally delivered message."""
+        """Sequence number of the last message that was delivered to this recipient within the same process."""
         self.used = 0.0
         """Approximate time of the last send through the router."""
         self.head = Header(sender, address, number, DEFAULT_TTL, NOTIFY_DROP)
-        """The header of the last message that was delivered to this recipient within the same process.
+        """A cached header for the messages that are delivered to this recipient within the same process.
 
-        It is cached because the next message usually has an identical header.
+        It is cached because consecutive messages usually have identical headers.
         """
 
     def threads(self) -> list[str]:
@@ -138,9 +138,10 @@ class RecipientTable:
         return all(outbox.empty for outbox in outboxes) and all(balancer.empty for balancer in self._balancers.values())
 
     def find(self, address: str) -> Recipient:
-        """Return the recipient for an address, resolving whether it is local.
+        """Return the send state for the recipient at `address`, creating it if necessary.
 
-        Raises `BadNameError` or `ThreadEndedError`.
+        This also looks up again whether the recipient runs in this process. Raises `BadNameError` or
+        `ThreadEndedError`.
         """
         self._check()
         recipient = self.known.get(address)
@@ -244,7 +245,7 @@ class RecipientTable:
         return self._process.local(address) is not None
 
     def upstream_of(self, parcel: pb.Parcel) -> Upstream:
-        """Return this process's endpoints whose handlers led to a load-balanced message, and its sender.
+        """Return this sender and the endpoints of its process whose handlers led to a load-balanced message.
 
         `parcel` contains the message, or is the search for a group member to take it. During a shutdown, these
         endpoints refuse the message, so that a message loop cannot keep the process running.
@@ -255,9 +256,10 @@ class RecipientTable:
         return next(found, NO_UPSTREAM) | {self._thread}
 
     def has_local_jobs(self) -> bool:
-        """Return whether this sender has unfinished load-balanced messages that its process could receive.
+        """Return whether an endpoint of this process could still get a load-balanced message from this sender.
 
-        That is so if an endpoint of this process is in the group and still accepts them.
+        That is so if the sender has unfinished messages for a group, and an endpoint of this process is in that group
+        and still accepts them.
         """
         for (group, name, upstream), balancer in self._balancers.items():
             for member in self._process.local_members(group, name):
@@ -278,7 +280,7 @@ class RecipientTable:
         return self._thread.incarnation + self._incarnations
 
     def outbox(self, recipient: Recipient) -> Outbox:
-        """Return the outbox of a recipient, creating it if needed."""
+        """Return the buffer (outbox) for this sender's unacknowledged messages to a recipient, or create it."""
         if recipient.outbox is None:
             recipient.outbox = self.open_outbox(recipient.address, "")
         return recipient.outbox

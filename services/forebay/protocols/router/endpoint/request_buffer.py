@@ -27,7 +27,10 @@ or to drop counts and acknowledgements of buffered broadcasts.
 """
 MAX_COUNT = 2**32 - 1
 MAX_PARCEL_BYTES = 3 << 20
-"""Upper bound on the target size of the message batches in one request."""
+"""The highest allowed target for the total bytes of messages in one request to the router.
+
+A larger configured target is reduced to this value.
+"""
 PARCEL_OVERHEAD = 1000
 """Upper bound on the encoded size of a message batch, without its messages."""
 MAX_UNACKNOWLEDGED = 1024
@@ -52,7 +55,7 @@ class RequestBuffer:
     def __init__(self, max_bytes: int) -> None:
         """Create an empty buffer. `max_bytes` is the target size of the messages in one request."""
         self.wake: Callable[[], None] = lambda: None
-        """Called when a request is ready."""
+        """A callback that tells the connection to the router that there is something to send."""
         self.wake_later: Callable[[], None] = lambda: None
         """A callback for when an acknowledgement is queued that does not have to be sent at once.
 
@@ -94,15 +97,17 @@ class RequestBuffer:
         """
         self._part_parcel: pb.Parcel | None = None
         self._runs: dict[int, pb.Receipt] = {}
-        """The most recently queued acknowledgement of arrival for each sender, by the sender's stream ID.
+        """The latest unsent "batch received" acknowledgement for each sender, keyed by the sender's stream ID.
 
-        It is extended to cover the following batches, so that they need no acknowledgements of their own.
+        If the sender's next batch follows without a gap and has the same `CONFIRM` flag, this acknowledgement is
+        extended to cover it. That saves sending a second one. Reporting a failed message removes the sender's entry, so
+        that later acknowledgements cannot overtake the report.
         """
         self._received = 0
         """Number of received messages whose acknowledgements have not been sent to the router yet."""
         self._flush_requested = False
         self._deferred_since: float | None = None
-        """Time since which the queued acknowledgements have been left out of requests, in order to batch them."""
+        """The time at which the queued acknowledgements were first delayed in order to batch them, or None."""
         self._alarms: list[pb.Alarm] = []
         self._deaths: list[str] = []
         self._dropped: Counter[str] = Counter()
@@ -135,7 +140,7 @@ class RequestBuffer:
             self.wake()
 
     def birth(self, name: str, incarnation: int, *, has_backlog: bool = False) -> None:
-        """Queue the registration of a thread."""
+        """Queue a request for the router to register a Router thread (message endpoint) under `name`."""
         self._births.append(pb.Birth(name=name, incarnation=incarnation, has_backlog=has_backlog))
         self.wake()
 
@@ -150,7 +155,7 @@ class RequestBuffer:
         self.death(name)
 
     def death(self, name: str) -> None:
-        """Queue the deregistration of a thread."""
+        """Queue a request for the router to unregister the Router thread (message endpoint) `name`."""
         self._deaths.append(name)
         self.wake()
 
@@ -284,18 +289,18 @@ class RequestBuffer:
         self.receipt(receipt)
 
     def flush_receipts(self) -> None:
-        """Send any pending receipts with the next request."""
+        """Stop delaying the queued acknowledgements, so that they are sent to the router as soon as possible."""
         if self._receipts:
             self._flush_requested = True
             self.wake()
 
     def alarm(self, alarm: pb.Alarm) -> None:
-        """Queue a change of an alarm."""
+        """Queue a request for the router to raise or clear an alarm."""
         self._alarms.append(alarm)
         self.wake()
 
     def take(self, now: float) -> pb.AttachRequest | None:
-        """Return the next request, or None if there is nothing to send."""
+        """Build the next request to the router from the queued data, or return None if there is nothing to send."""
         control = self._births or self._memberships or self._alarms or self._deaths or self._dropped
         has_control = bool(control or self._holds or self._tickets or self._heartbeat_ms)
         has_parcels = (self._ready or self._large) and not self.is_paused
@@ -360,7 +365,7 @@ class RequestBuffer:
         return self._flush_requested or now - self._deferred_since >= RECEIPT_BATCH_SECONDS
 
     def _add_parcels(self, freight: pb.Freight, now: float) -> None:
-        """Add message batches to a request from the outboxes that are ready, round robin."""
+        """Add batches of messages to a request, taking one in turn from each send buffer that has some waiting."""
         parcels = freight.parcels
         nbytes, ready = 0, self._ready
         max_bytes = min(self.step_bytes, self._max_bytes) if self.step_bytes else self._max_bytes
@@ -382,7 +387,10 @@ class RequestBuffer:
             nbytes += size + PARCEL_OVERHEAD
 
     def restart(self) -> None:
-        """Discard registrations, signals and probes, which are stale after a reconnect."""
+        """Discard the queued control data that is outdated after a reconnect to the router.
+
+        This includes registrations, group changes, flow control signals and probes.
+        """
         self._births, self._memberships, self._signals, self._deaths, self._probes = [], [], [], [], []
         if self._large and not self._large.flags & SENT_ONCE:
             self._large = None  # Its outbox sends it again, after the earlier messages.

@@ -149,7 +149,10 @@ class Sender(OutcomeReporter):
         correlation: int,
         deadline: float = 0.0,
     ) -> Marker:
-        """Send through the router."""
+        """Queue a message to be sent to `recipient` through the router, and return the message's ID.
+
+        This sender is paused if its send buffer for that recipient is then full.
+        """
         try:
             body = bytes(body)
         except TypeError:
@@ -207,14 +210,14 @@ class Sender(OutcomeReporter):
             raise SendBufferFullError(window.recipient, window.nbytes, limit)
 
     def upstream_of(self, parcel: pb.Parcel) -> Upstream:
-        """Return the endpoints of this process whose handlers led to a load-balanced message being sent.
+        """Return this sender and the endpoints of its process whose handlers led to a load-balanced message.
 
         `parcel` contains the message, or is the search for a group member to take it. Internal.
         """
         return self._recipients.upstream_of(parcel)
 
     def upstream_of_multicast(self, message: Message) -> Upstream:
-        """Return the Router threads of this process whose handlers caused a multicast to be sent.
+        """Return this sender and the Router threads of its process whose handlers caused a multicast.
 
         `message` is a multicast from this thread. Internal.
         """
@@ -247,7 +250,8 @@ class Sender(OutcomeReporter):
         """Return whether the shutdown must still wait for this endpoint.
 
         That is so while it has messages to handle or acknowledge, or has sent group messages that an endpoint of the
-        same process may still receive. Internal.
+        same process may still receive. The shutdown does not wait for the acknowledgement of messages that the handler
+        had received from other processes before the shutdown began. Internal.
         """
         return super().has_work() or self._recipients.has_local_jobs() or self._recipients.has_local_multicasts()
 

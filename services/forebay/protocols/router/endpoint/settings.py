@@ -55,7 +55,10 @@ class ProcessSettings:
     this.
     """
     sockets: bool = True
-    """Whether to attach over a Unix or TCP socket if the router offers one, which is faster than gRPC."""
+    """Whether to connect to the router over a plain Unix or TCP socket if it offers one.
+
+    Such a socket is faster than gRPC.
+    """
 
     if TYPE_CHECKING:
         most_octets: int = field(default=0, kw_only=True)

@@ -153,7 +153,7 @@ class Settlements:
         return opened is not None and bool(opened.group) and not opened.may_have_copy
 
     def is_retained(self, message: Message) -> bool:
-        """Return whether the sender would still retransmit `message` after its batch's earlier messages are done.
+        """Return whether the sender can still retransmit `message` once the messages before it are acknowledged.
 
         The result is True if `message` is the first of its batch, or if the batch's messages are acknowledged
         independently. This applies only to messages that are not load-balanced.

@@ -281,9 +281,9 @@ class Thread(Sender):
     def reject(self, message: Message, reason: str = "") -> None:
         """Reject a message, which tells its sender that it was not handled.
 
-        The sender gets the drop notice `skal-drop-rejected`. With `manual_ack`, any message except a multicast can be
-        rejected until it is acknowledged. Without it, the call has an effect only on a message sent with
-        `Flag.CONFIRM`, and only while the handler for that message is running.
+        A sender that asked for the outcome gets the drop notice `skal-drop-rejected`. With `manual_ack`, any message
+        except a multicast can be rejected until it is acknowledged. Without it, the call has an effect only on a
+        message sent with `Flag.CONFIRM`, and only while the handler for that message is running.
 
         Args:
             message: A message that the handler received.

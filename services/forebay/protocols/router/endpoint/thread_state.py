@@ -56,7 +56,10 @@ class Arrival(Enum):
     """The categories of incoming messages. Each lifecycle state of an endpoint accepts a set of them."""
 
     DIRECT = auto()
-    """A message that another process has addressed to this Router thread by name. Retransmissions do not count."""
+    """A message that another process has addressed to this Router thread by name.
+
+    Replies and retransmissions do not count.
+    """
     JOB = auto()
     """A message to a group that load balancing has assigned to this member. Retransmissions do not count."""
     BROADCAST = auto()
@@ -87,7 +90,7 @@ ACCEPTED = {
 
 
 def arrival_of(parcel: pb.Parcel) -> Arrival:
-    """Return what kind of arrival a batch of messages for one thread is, such as direct or load-balanced."""
+    """Classify a received batch of messages as replies, retransmissions, load-balanced or directly addressed."""
     if parcel.flags & flags.REPLY:
         return Arrival.REPLY
     if parcel.flags & flags.RETRANSMITTED:

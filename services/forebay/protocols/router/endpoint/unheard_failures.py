@@ -1,4 +1,4 @@
-"""Logs the failures of sent messages that no `on_event` receives."""
+"""Logs sent messages that have failed, when no `on_event` callback is told about the failure."""
 
 import math
 
@@ -12,7 +12,7 @@ log = LibraryLogger(__name__)
 
 
 class UnheardFailures:
-    """Logs the sent messages that failed without any `on_event` callback being told.
+    """Logs the sent messages whose failure reaches neither a waiting caller nor an `on_event` callback.
 
     The failures are counted, and each log entry gives their number and describes the latest failure.
     """
@@ -23,7 +23,7 @@ class UnheardFailures:
         self._next_entry = -math.inf
 
     def record(self, event: Undelivered) -> None:
-        """Count a failure."""
+        """Count a sent message that has failed, and remember it as the latest failure for the next log entry."""
         self._count += 1
         self._latest = event
 

@@ -32,14 +32,15 @@ from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, CONTROL_TTL
 PROBE_TTL = 255
 """Number of threads and routers that a probe may pass, which limits the length of a cycle that it can find."""
 ALLOWED_WAIT = 0
-"""A value for a deadlock probe's `wait` field, which normally identifies why its sender is paused.
+"""The value of a deadlock probe's `wait` field if the probe's sender is allowed to keep running.
 
-It means that the sender has a full recipient, but is currently allowed to run its handler anyway.
+Such a sender has a full recipient, but may currently run its handler anyway. Any other value of the field identifies
+why the sender is paused.
 """
 
 
 class ProbeHost(ThreadHost, Protocol):
-    """The part of a process that its deadlock probes use."""
+    """The methods of a client process that are needed to send and forward the probes that detect deadlocks."""
 
     def local(self, address: str) -> Thread | None:
         """Return the Router thread with this address if it runs in this process, or else None."""
@@ -97,7 +98,8 @@ class WaitProbes:
     def _answer(self, thread: Thread, sender: str) -> None:
         """Tell a paused sender that this named thread is still working, and how long it has been stalled.
 
-        No answer is sent if the handler has exceeded its time limit.
+        The duration is left out if the handler is configured as slow, or if this thread is itself paused by a recipient
+        that may have stalled. No answer is sent if the handler has exceeded its time limit.
         """
         gate, now = thread.gate, self._process.clock.monotonic()
         started = thread.turn.started if thread.turn and not gate.held else now
