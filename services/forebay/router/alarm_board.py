@@ -16,10 +16,13 @@ from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.errors import NotFoundError, Resource
 
 MAX_ALARMS = 10_000
-"""Maximum number of active alarms, above which the oldest is dropped. As many cleared ones are remembered."""
+"""Maximum number of active alarms that a router keeps. Beyond it, the oldest is dropped.
+
+The same limit applies separately to the cleared alarms that the router remembers.
+"""
 
 Key = tuple[str, str]
-"""The key of an alarm: its name and the thread or router that raised it."""
+"""The key of an alarm: its name and its origin, which is the thread, process or router that it concerns."""
 Watcher = Callable[[pb.Alarm], None]
 
 log = structlog.stdlib.get_logger(__name__)
@@ -28,7 +31,7 @@ log = structlog.stdlib.get_logger(__name__)
 class AlarmBoard:
     """The router's table of active alarms, which report problems to operators.
 
-    An alarm is identified by its name and by the Router thread or router that raised it.
+    An alarm is identified by its name and by its origin: the Router thread, process or router that it concerns.
     """
 
     def __init__(self, clock: Clock, router: str = "") -> None:
@@ -149,10 +152,10 @@ class AlarmBoard:
             self._clear(key, self._next_revision(key))
 
     def forget(self, name: str, origin: str) -> None:
-        """Clear an alarm without recording a revision, because whatever raised it can no longer be reached from here.
+        """Clear an alarm because this router can no longer reach whatever raised it.
 
-        Watchers are notified as usual, so the linked peers clear it too. If the alarm is still active on another
-        router, that router can send it here again.
+        No revision is recorded for this change. Watchers are notified as usual, so the linked peers clear the alarm
+        too. If the alarm is still active on another router, that router can send it here again.
         """
         self._clear((name, origin), 0)
 

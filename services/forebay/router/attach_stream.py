@@ -16,7 +16,10 @@ Write: TypeAlias = Callable[[pb.AttachResponse], Awaitable[None]]
 
 
 class AttachStream:
-    """Passes a stream's requests to its `Attachment`, and writes the attachment's responses."""
+    """Serves one client process's `Attach` stream: reads its requests and writes the router's responses.
+
+    The process's `Attachment` handles the requests and builds the responses.
+    """
 
     def __init__(self, attachment: Attachment, processes: ProcessTable) -> None:
         self._attachment = attachment
@@ -48,7 +51,10 @@ class AttachStream:
                 await self._wakeup.wait()
 
     async def run_socket(self, opening: pb.AttachRequest, connection: FrameConnection[pb.AttachRequest]) -> None:
-        """Serve a stream on a socket, like `run`. Also raises `FrameError`."""
+        """Serve a client process's `Attach` stream over a plain socket instead of gRPC.
+
+        `opening` is its first request. Raises the same errors as `run`, and also `FrameError`.
+        """
         with self._serving(opening, connection) as reading:
             connection.send(pb.AttachResponse(welcome=self._attachment.welcome()))
             connection.accept, connection.pull, self._attachment.outlet.wake = self._accept, self._take, connection.wake

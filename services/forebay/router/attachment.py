@@ -43,9 +43,9 @@ MAX_OBITUARY_THREADS = 5000
 A longer list is split into several notices, so that each fits into gRPC's default message size limit.
 """
 HEARTBEAT_DUE = 0.75
-"""Fraction of the heartbeat interval after which a heartbeat is sent.
+"""The fraction of the heartbeat interval for which a client may be sent nothing before it gets a heartbeat.
 
-The rest covers the delay until the next check.
+The rest of the interval allows for the delay until the router's next periodic check.
 """
 
 
@@ -87,7 +87,7 @@ class Attachment:
         It is False for a client that runs inside the router itself.
         """
         self.over = False
-        """Whether this connection has ended, because the client process has left, crashed or reconnected."""
+        """Whether this connection has ended, for example because the client has left, crashed or reconnected."""
         self.left = False
         """Whether the process has left cleanly."""
         self._switch = switch
@@ -268,7 +268,7 @@ class Attachment:
         return problem
 
     def revoke_names(self) -> None:
-        """Remove the threads whose names the rules no longer allow."""
+        """Unregister this client's Router threads whose names it may no longer use under the router's name rules."""
         revoked = {name for name in self.threads if not self._switch.settings.may_use(self.principals, name)}
         self._revoke({name: self._denied(name) for name in revoked})
 
@@ -312,7 +312,7 @@ class Attachment:
         return problem
 
     def register(self, name: str, incarnation: int, state: pb.RegistrationState, problem: str = "") -> None:
-        """Queue the result of a thread's registration."""
+        """Queue a response that tells the client process whether its Router thread `name` is registered."""
         self._registrations.append(pb.Registration(name=name, incarnation=incarnation, state=state, problem=problem))
         self.outlet.wake()
 
@@ -452,7 +452,7 @@ class Attachment:
 
     @property
     def has_backlog(self) -> bool:
-        """Whether any data is waiting to be sent to the client process, either in memory or spilled to Redis."""
+        """Whether any traffic is waiting to be routed to the client process, either in memory or spilled to Redis."""
         return not self.outlet.is_empty or self.outlet.spilling or self.outlet in self._switch.held_broadcasts.processes
 
     def take(self) -> pb.AttachResponse | None:

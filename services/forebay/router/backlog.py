@@ -1,4 +1,7 @@
-"""The broadcasts that wait for one slow named thread. No I/O: `BacklogWorker` moves them to and from Redis."""
+"""The queue (backlog) of broadcasts that the router keeps for one Router thread that cannot keep up.
+
+This module does no I/O. `BacklogWorker` moves the broadcasts to and from Redis.
+"""
 
 from collections import deque
 from enum import Enum, auto
@@ -66,7 +69,7 @@ class Backlog:
         """The error that currently keeps this backlog from using Redis; empty if there is none."""
         self.is_writing = False
         self.stored: int | None = None if is_adopted else 0
-        """Number of unread message batches in Redis; None until that is known."""
+        """Number of this backlog's message batches in Redis that have not been read back yet; None if unknown."""
         self.unwritten: deque[pb.Parcel] = deque()
         self.confirmed: list[bytes] = []
         """The IDs of the Redis entries that can be deleted, because the recipient has acknowledged their broadcasts."""
@@ -89,7 +92,10 @@ class Backlog:
 
     @property
     def is_congested(self) -> bool:
-        """Whether broadcasts arrive faster than they can be written to a working Redis."""
+        """Whether so many broadcasts wait to be written to Redis that their size has reached `limits.high`.
+
+        It is False while an error keeps this backlog from using Redis.
+        """
         return not self.problem and self._unwritten_bytes >= self.limits.high
 
     @property
@@ -173,7 +179,8 @@ class Backlog:
     def forward(self, process: Outlet) -> bool:
         """Move buffered broadcasts to the client's output queue, `process`, for as long as it has room.
 
-        Return True if no broadcast is left in this backlog.
+        Return True if the recipient has caught up: no broadcast is left in this backlog, and the recipient can take
+        more.
         """
         while not (self.is_held or process.full or process.spilling):
             if self._read:

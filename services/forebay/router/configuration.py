@@ -29,10 +29,13 @@ def _no_replicas(_: Router) -> list[str]:
 
 @dataclass(frozen=True)
 class RouterEnvironment:
-    """Settings that come from the hosting process, not from the configuration."""
+    """A router's settings that come from the process it runs in, rather than from its configuration document."""
 
     managed_url: ManagedUrl | None = None
-    """Returns the URL of a managed Spill's server; None if this process cannot run one."""
+    """A callback that returns the Redis URL for a Spill resource whose server Forebay runs itself (managed).
+
+    It is None if this process cannot run such a server.
+    """
     address: str = "127.0.0.1"
     """UDP listen address to use if the Router specifies none."""
     name: str = ""
@@ -65,7 +68,10 @@ class Selection(BaseSelection[Router]):
 
 
 def select(document: ConfigDocument, identity: NamespacedName, environment: RouterEnvironment) -> Selection:
-    """Select a router's resources. Each validation error is recorded in the result of its resource."""
+    """Find and validate the resources in a configuration document that apply to the Router `identity`.
+
+    Each validation error is recorded in the result for the resource that it concerns.
+    """
     selection = Selection(document)
 
     def accept(resource: object) -> None:

@@ -31,7 +31,7 @@ class CrashRecord(NamedTuple):
     """
 
     def late_notice(self, now: float) -> pb.Obituary:
-        """Return the crash notice as it is resent to a router that missed it."""
+        """Build the copy of this crash notice to send to a router that missed it, marked as late and with its age."""
         obituary = pb.Obituary.FromString(self.serialized)
         obituary.late = True
         obituary.age_ms = int((now - self.crashed_at) * 1000)

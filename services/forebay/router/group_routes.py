@@ -7,7 +7,10 @@ from forebay.router.outlet import Outlet
 
 
 class GroupRoutes:
-    """Maps groups to the local processes and peer routers that have members. Each of those gets a message once."""
+    """Maps each multicast group to the client processes and peer routers through which its members are reached.
+
+    Each such process or router is sent one copy of a message, however many members it has.
+    """
 
     def __init__(self) -> None:
         self._threads = GroupMembership()
@@ -18,21 +21,27 @@ class GroupRoutes:
         """
 
     def join(self, group: str, thread: str, outlet: Outlet) -> bool:
-        """Add a local thread, and return whether it is the group's first local member."""
+        """Add a Router thread that is connected to this router to a group.
+
+        Return whether it is the group's first member at this router.
+        """
         if thread in self._threads.members(group):
             return False
         self.add(group, outlet)
         return self._threads.join(group, thread)
 
     def leave(self, group: str, thread: str, outlet: Outlet) -> bool:
-        """Remove a local thread, and return whether it was the group's last local member."""
+        """Remove a Router thread that is connected to this router from a group.
+
+        Return whether it was the group's last member at this router.
+        """
         if thread not in self._threads.members(group):
             return False
         self.remove(group, outlet)
         return self._threads.leave(group, thread)
 
     def drop(self, thread: str, outlet: Outlet) -> list[str]:
-        """Remove a local thread from all groups, and return those that have no local member left."""
+        """Remove a Router thread from all its groups, and return the groups that now have no member at this router."""
         return [group for group in list(self._threads.of(thread)) if self.leave(group, thread, outlet)]
 
     def add(self, group: str, outlet: Outlet) -> None:
@@ -65,7 +74,7 @@ class GroupRoutes:
         return thread in self._threads.members(group)
 
     def members_at(self, group: str, outlet: Outlet) -> int:
-        """Return the number of a group's members in one process."""
+        """Return how many members of a group are in the client process whose output queue is `outlet`."""
         return self._outlets.get(group, {}).get(outlet, 0)
 
     def of(self, thread: str) -> list[str]:

@@ -19,9 +19,10 @@ from forebay.router.settings import OutletLimits
 from forebay.runtime.clock import Clock
 
 MAX_NAME_BYTES = ENVELOPE_BYTES // 2
-"""Total size in bytes of the names of a client process's slow Router threads at which no more get a backlog.
+"""Limit on the total bytes of the names of one client process's slow Router threads.
 
-Each broadcast to that process lists these names, because those threads get their copies later from a backlog.
+The router buffers broadcasts separately for such threads, and each broadcast to the process lists their names so that
+they skip it. Once the limit is reached, no further thread of that process gets a buffer (backlog).
 """
 NAME_OVERHEAD = 4
 RETURN_SECONDS = 120.0
@@ -50,7 +51,10 @@ class HeldBroadcasts:
         """The buffered broadcasts of each slow Router thread that has disconnected, kept in case it reconnects."""
         self.on_created: Callable[[Backlog], None] = lambda _: None
         self._absent: dict[str, dict[ThreadId, Backlog]] = {}
-        """The backlogs of disconnected threads, by each group that the thread had joined."""
+        """The buffered broadcasts (backlogs) of disconnected Router threads, by group name and then by thread.
+
+        A thread is listed under each group that it had joined.
+        """
         self._groups = groups
         self._registry = registry
         self._router = router
@@ -58,7 +62,7 @@ class HeldBroadcasts:
         self._on_loss = on_loss
 
     def queues(self) -> set[Backlog]:
-        """Return all backlogs."""
+        """Return the broadcast queues (backlogs) of all slow Router threads, connected or disconnected."""
         connected = {backlog for threads in self.processes.values() for backlog in threads.values()}
         return connected | {kept.backlog for kept in self.detached.values()}
 
@@ -138,7 +142,10 @@ class HeldBroadcasts:
         )
 
     def forward(self, process: Outlet) -> None:
-        """Move waiting broadcasts to a process's output queue, and end the backlogs that have become empty."""
+        """Move the buffered broadcasts of a process's slow Router threads to its output queue, as room allows.
+
+        For a thread that has caught up, stop buffering, and send an empty batch to tell it so.
+        """
         for thread, backlog in list(self.processes[process].items()):
             if backlog.forward(process):
                 process.parcel(pb.Parcel(flags=MULTICAST, held_for=thread))

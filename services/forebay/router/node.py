@@ -60,7 +60,11 @@ class RouterNode:
         return next((store.problem for store in (self.overflow_pump, self._backlogs) if store and store.problem), "")
 
     async def start(self) -> str:
-        """Start routing, with a grace period for unknown recipients. Return the UDP listener's error, or ""."""
+        """Start the router, and return the error from opening its UDP socket, or "".
+
+        For an initial grace period, messages to unknown recipients are buffered, because their clients may be
+        reconnecting.
+        """
         self.switch.unknown_recipients.start()
         self._tasks.spawn("heartbeats", self._beat)
         self._tasks.spawn("ticks", self._tick)
@@ -138,7 +142,7 @@ class RouterNode:
         self.switch.observers.clear()
 
     def spill(self, spill: Spill, router: str) -> None:
-        """Start spilling to Redis what exceeds the memory limits."""
+        """Enable spilling, which moves messages to Redis when their queue exceeds its memory limit."""
         self.overflow_pump = OverflowPump(spill, router, self._clock)
         self.switch.overflows = self.overflow_pump.create_queue
         self._backlogs = BacklogStore(spill, self.switch.held_broadcasts, self._tasks)

@@ -69,7 +69,10 @@ class Outlet:
         self.limits = limits
         """The size limits of the queue. Change them with `set_limits`."""
         self.overflow: OverflowStore | None = None
-        """Storage in Redis for excess messages, created the first time that the queue reaches its limit."""
+        """Storage in Redis for excess messages, or None.
+
+        It is created when the queue reaches its memory limit, if the router has a usable Spill.
+        """
         self.spilling = False
         """Whether the overflow storage holds messages, so that new ones must queue behind them."""
         self.wants_obituaries = True

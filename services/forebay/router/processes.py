@@ -96,19 +96,20 @@ class ProcessTable:
         return f"{process}@{self._switch.settings.domain}"
 
     def has_returned(self, alarm: pb.Alarm, clock_lead_ms: int) -> bool:
-        """Return whether a crash alarm from another router is outdated.
+        """Return whether the client process that a crash alarm names has since reconnected to this router.
 
-        It is if the client process has reconnected to this router since the reported crash. The other router may have
-        noticed that crash only after the reconnect.
-
-        `clock_lead_ms` is how far the clock of the router that raised the alarm is ahead of this one's.
+        The alarm, which comes from another router, is then outdated. That router may have noticed the crash only after
+        the reconnect. `clock_lead_ms` is how far its clock is ahead of this router's.
         """
         raised_ms = alarm.time.ToMilliseconds() - clock_lead_ms
         alive_at = self._alive_at.get(alarm.origin, 0.0)
         return alarm.name in CRASH_ALARMS and raised_ms < int(alive_at * 1000)
 
     def _former(self, hello: pb.Hello, principals: Sequence[str]) -> Attachment | None:
-        """Return a previous attachment of the same process that is still considered alive."""
+        """Return the previous connection of a reconnecting client process, or None.
+
+        That connection must have the same certificate names, and must still count as alive.
+        """
         latest = self._latest.get(hello.incarnation)
         return latest if latest and latest.principals == tuple(principals) and not latest.over else None
 

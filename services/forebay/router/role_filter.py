@@ -15,9 +15,10 @@ from forebay.protocols.router.skal import DROP_DENIED
 from forebay.router.switch import Switch
 
 MAX_REPLIERS = 10_000
-"""The maximum number of reply streams that are tracked for a client that may only send.
+"""Maximum number of reply streams that the router tracks for a send-only client.
 
-If a stream is forgotten, the client's acknowledgements for it are discarded, so its replies are retransmitted.
+The router tracks them so that the client can acknowledge replies. Beyond this limit, the least recently used stream is
+forgotten. The client's acknowledgements for that stream are then discarded, so the replies are retransmitted.
 """
 
 
@@ -43,7 +44,7 @@ class RoleFilter:
         """
 
     def refuse(self, action: str, role: str) -> str:
-        """Record that the client's role forbids `action`, and return an error text naming the `role`."""
+        """Record that the client may not perform `action`, and return an error text that names the missing `role`."""
         problem = f"{self._caller} may not {action}: add {role} to its rule in the Router's spec.access"
         self._switch.refusals.record("ROLE_DENIED", problem, self._process)
         return problem

@@ -180,7 +180,10 @@ class RouterService(SpillingService[Router, Selection]):
         return (*rules, *self._replica_rules) if rules else rules
 
     def quiesce(self) -> None:
-        """Finish the work in progress, and then end all streams, so that processes fail over to other routers."""
+        """Begin a graceful shutdown, in which the router finishes its work in progress.
+
+        The streams of the client processes are then closed, so that the clients fail over to another router.
+        """
         self._servicer.stop()
 
     async def drain(self) -> None:

@@ -113,7 +113,7 @@ class RouterServicer(GeneratedServicer):
             raise UnavailableError("the router is shutting down: call again", reason="DROPPED")
 
     async def Subscribe(self, request_iterator: AsyncIterator[pb.SubscribeRequest], context: Context) -> None:
-        """Stream the messages of a thread that the router hosts for the caller."""
+        """Register an endpoint (Router thread) on the caller's behalf, and stream its messages to the caller."""
         gateway = self._node().gateway
         if (opening := await read_first_request(request_iterator, self._ending, stopping)) is None:
             return
@@ -125,7 +125,7 @@ class RouterServicer(GeneratedServicer):
         await gateway.subscribe(opening.start, caller_of(context).names, request_iterator, context.write)
 
     async def Attach(self, request_iterator: AsyncIterator[pb.AttachRequest], context: Context) -> None:
-        """Attach a process over gRPC, or tell it about the Unix and TCP sockets if it asks for them."""
+        """Attach a process over gRPC. If it asks for a Unix or TCP socket and there is one, offer that instead."""
         self._node()
         if (opening := await read_first_request(request_iterator, self._ending, stopping)) is None:
             return

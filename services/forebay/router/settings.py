@@ -52,7 +52,10 @@ class RouterSettings:
     missed: int = 3
     """Missed heartbeats after which the other side is considered dead."""
     grace: float = 2.0
-    """Seconds for which the router buffers messages to unknown endpoints that may be reconnecting."""
+    """The grace period: seconds for which the router buffers messages to unknown endpoints that may be reconnecting.
+
+    After a router has stopped or restarted, the wait is `RESTART_FACTOR` times as long.
+    """
     grace_bytes: int = 64 * MEBIBYTE
     """The maximum bytes of messages that the router buffers for endpoints that may be reconnecting."""
     max_processes: int = 10_000
@@ -69,7 +72,7 @@ class RouterSettings:
 
     @property
     def heartbeat_terms(self) -> HeartbeatTerms:
-        """The heartbeat settings for processes."""
+        """The heartbeat interval and the limit on missed heartbeats for the connections of client processes."""
         return HeartbeatTerms(self.heartbeat, self.missed)
 
     def may_use(self, principals: Sequence[str], name: str) -> bool:

@@ -37,7 +37,10 @@ HANDSHAKE_SECONDS = 10.0
 MAX_HANDSHAKES = 256
 """Maximum number of TLS handshakes in progress. Further connections wait in the kernel's backlog."""
 SLOW_HANDSHAKE_SECONDS = 2.0
-"""Age of the oldest TLS handshake at which the router reports that new connections have to wait."""
+"""Age in seconds of the oldest TLS handshake above which the router reports that new connections have to wait.
+
+This is checked only while the limit on concurrent handshakes is reached.
+"""
 _WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 only compared
 
 log = structlog.stdlib.get_logger(__name__)

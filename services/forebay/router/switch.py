@@ -49,11 +49,11 @@ class ThreadObserver(Protocol):
     """
 
     def thread_added(self, entry: ThreadRecord) -> None:
-        """Handle a new local thread."""
+        """Handle the registration of an endpoint (Router thread) at this router."""
         ...
 
     def thread_removed(self, name: str) -> None:
-        """Handle the end of a local thread."""
+        """Handle the removal of an endpoint (Router thread) that was registered at this router."""
         ...
 
     def threads_moving(self, names: Sequence[str]) -> None:
@@ -92,7 +92,8 @@ class Switch:
         self.awaited_groups: set[str] = set()
         """The groups whose members are expected to reconnect to another router, because this one is stopping.
 
-        Load-balanced messages to those groups wait instead of being dropped.
+        This router does not announce that such a group has lost its last local member, so that senders of load-balanced
+        messages wait for the members to return.
         """
         self._moving: set[str] = set()
         self.on_vacated: Callable[[str], None] = lambda _: None
@@ -102,7 +103,10 @@ class Switch:
         self.dropped: Counter[str] = Counter()
         """Number of dropped messages for each drop reason, such as `skal-drop-no-recipient`."""
         self.group_loss_at: float | None = None
-        """Monotonic time at which a group member last missed messages sent to its group; None if none has."""
+        """Monotonic time at which a group member last missed messages because of a full queue or a disconnect.
+
+        It is None if that has not happened.
+        """
         self.overflows: Callable[[Outlet], OverflowStore | None] = lambda _: None
         """Creates the Redis storage that takes the excess messages of an output queue at its memory limit.
 
@@ -199,10 +203,10 @@ class Switch:
             self._hold_or_drop(name, parcel)
 
     def _is_for_former_member(self, name: str, parcel: pb.Parcel) -> bool:
-        """Return whether to refuse at once a load-balanced message whose chosen member, `name`, is unknown.
+        """Return whether to refuse a load-balanced message at once instead of buffering it.
 
-        The sender then chooses another member of the group. Otherwise the message may be buffered in case the member
-        reconnects.
+        The message is for `name`, a member of a group, which is not in this router's registry. After a refusal, the
+        sender chooses another member. Otherwise the message may be buffered in case this member reconnects.
         """
         if parcel.flags & RETRANSMITTED:
             return False
@@ -277,7 +281,10 @@ class Switch:
                 self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
 
     def _fan_out(self, parcel: pb.Parcel, group: str, source: Outlet | None) -> None:
-        """Forward a broadcast to every process with members, and to peer routers unless it came from one."""
+        """Forward a broadcast to every local process and peer router that has members of the group.
+
+        A broadcast that came from a peer router is not forwarded to peers.
+        """
         outlets = self.groups.outlets(group)
         is_held = bool(self.held_broadcasts.detached) and self._keep_for_absent_members(parcel, group)
         is_kept = self.unknown_recipients.is_recovering and self._keep_for_returning_members(
@@ -320,8 +327,8 @@ class Switch:
     def _broadcast(self, parcel: pb.Parcel, group: str, outlet: Outlet) -> bool:
         """Queue a broadcast for the group members at one client process or linked router.
 
-        Slow members get it through their own backlogs, unless it is urgent or is a probe without messages. Return
-        whether any queue had room for it.
+        Return whether any queue had room for it. A slow member gets the broadcast through a separate queue, its
+        backlog, unless the batch is urgent or has no messages.
         """
         if outlet not in self.held_broadcasts.processes or not parcel.count or parcel.flags & URGENT:
             return self._send(parcel, outlet)
@@ -447,7 +454,7 @@ class Switch:
         self.release(waiters)
 
     def release(self, waiters: Iterable[Waiter]) -> None:
-        """Tell paused senders that they may resume (xon)."""
+        """Send a resume signal (XON) to each of these senders, which flow control has paused."""
         for sender, recipient in waiters:
             self._signal(recipient, sender, pb.SIGNAL_KIND_XON)
 
@@ -474,9 +481,10 @@ class Switch:
             outlet.obituary(obituary)
 
     def _trim(self, obituary: pb.Obituary) -> bool:
-        """Remove restarted endpoints from a late crash notice, and return whether to send it.
+        """Remove the endpoints that are running again from a delayed crash notice.
 
-        Otherwise the clients that receive the notice would fail their pending messages to endpoints that are running.
+        Return False if this removes all of its endpoints, so that the notice should not be sent. If those endpoints
+        stayed in the notice, the clients that receive it would fail their pending messages to them.
         """
         if not obituary.threads:
             return True
@@ -489,7 +497,10 @@ class Switch:
         return entry is not None and (entry.outlet in self.outlets or entry.since_ms > since_ms)
 
     def find_thread(self, address: str) -> ThreadRecord | None:
-        """Return the registered thread of this domain that has a full address, if any."""
+        """Look up a registered endpoint (Router thread) by its address, `name@domain`.
+
+        Returns None if the name is unknown, or if the address is in another domain.
+        """
         name, domain = split(address)
         return self.registry.entries.get(name) if domain == self.settings.domain else None
 
@@ -507,7 +518,7 @@ class Switch:
         self._forward_held(entry.name, entry.outlet)
 
     def set_routes(self, routes: dict[str, Outlet]) -> None:
-        """Replace the routes to other domains, and forward the messages that were held for them."""
+        """Replace the routes to other domains, and forward the messages that were waiting for a route."""
         self.routes = routes
         for domain, outlet in routes.items():
             self._forward_held(f"@{domain}", outlet)

@@ -26,7 +26,10 @@ class Trace:
         self._missed = 0
 
     def record(self, parcel: pb.Parcel, next_hop: str) -> None:
-        """Queue a batch's messages for the trace if they match its address."""
+        """Queue copies of a batch's messages for the client of this `Trace` call.
+
+        If the trace is limited to one address, the batch is ignored unless that address is its sender or recipient.
+        """
         if self._address and self._address not in (parcel.sender, parcel.recipient):
             return
         self._messages.extend(_traced(parcel, next_hop, self._max_bytes))
@@ -36,7 +39,7 @@ class Trace:
         self._wake()
 
     def take(self) -> pb.TraceResponse | None:
-        """Return the next response, or None."""
+        """Remove queued message copies, and return them as the next response of the `Trace` call, or return None."""
         if not self._messages:
             return None
         response = pb.TraceResponse(messages=self._messages, missed=self._missed)

@@ -18,18 +18,20 @@ from forebay.runtime.clock import Clock
 RESTART_FACTOR = 4
 """The number of grace periods for which a restarted router waits for its clients to reconnect.
 
-The wait is longer than usual because clients back off after repeated failures. A client can wait up to 3.6 s for gRPC
-to reconnect, and 2 s more before it registers with the router.
+The same wait applies to the clients of a router that is stopping or was lost. It is longer than usual because clients
+back off after repeated failures. A client can wait up to 3.6 s for gRPC to reconnect, and 2 s more before it registers
+with the router.
 """
 MAX_STARTUP_SECONDS = 120.0
-"""Maximum seconds that a newly started router may be unreachable, while readiness probes and DNS catch up.
+"""Seconds after a router starts within which the first client to reconnect restarts the grace period.
 
-If the first client reconnects within this time, the grace period for unknown recipients starts again.
+The grace period is the time for which messages to unknown recipients are buffered. It is restarted because a new router
+may be unreachable for a while, until readiness probes and DNS catch up.
 """
 BROADCAST_SHARE = 0.7
 """The fill level of the buffer, from 0 to 1, above which it accepts no more broadcasts.
 
-The remaining space is left for acknowledgements.
+The remaining space is left for acknowledgements and for messages to individual endpoints.
 """
 PAUSE_SHARE = 0.4
 """The fill level of the buffer, from 0 to 1, above which broadcast senders are paused.
@@ -88,7 +90,10 @@ class UnknownRecipientBuffer:
         self._broadcasts: dict[str, list[RecentBroadcast]] = {}
 
     def configure(self, grace: float, max_bytes: int) -> None:
-        """Change the limits. A grace period in progress keeps its end."""
+        """Change the length of the grace period and the buffer's size limit.
+
+        A grace period that has already begun still ends at its original time.
+        """
         self._grace, self._max_bytes = grace, max_bytes
 
     def start(self) -> None:
@@ -131,17 +136,18 @@ class UnknownRecipientBuffer:
         self.expect(names, 0)
 
     def expects(self, name: str) -> bool:
-        """Return whether the endpoint `name` has its own grace period, normally because it is expected to reconnect.
+        """Return whether an individual deadline for reconnecting is recorded for the endpoint `name`.
 
-        This is also True if that period is over, or was set by `ended`, until `expired` removes it.
+        That normally means that the endpoint is expected to reconnect. However, `ended` also records a deadline, and a
+        deadline that has passed stays recorded until `expired` removes it.
         """
         return name in self._expected
 
     def awaits(self, name: str) -> bool:
-        """Return whether messages for this unknown recipient should be buffered.
+        """Return whether messages for the unknown recipient `name` should be buffered.
 
-        They should during its grace period, which is the time that it has to reconnect. Messages for an unreachable
-        domain are buffered only while this router is recovering from a restart.
+        They are buffered during the recipient's grace period, which is the time that it has to reconnect. Messages for
+        an unreachable domain are buffered only while this router is recovering from a restart.
         """
         if name.startswith("@"):
             return self.is_recovering and self.is_open
@@ -149,7 +155,7 @@ class UnknownRecipientBuffer:
 
     @property
     def is_open(self) -> bool:
-        """Whether the grace period is in progress."""
+        """Whether the general grace period, in which messages to unknown recipients are buffered, is in progress."""
         return self._clock.monotonic() < self._until
 
     def hold(self, name: str, parcel: pb.Parcel) -> bool:
@@ -203,7 +209,10 @@ class UnknownRecipientBuffer:
         return [name for name, held in self._held.items() if held.receipts and not name.startswith("@")]
 
     def claim(self, name: str) -> Held:
-        """Remove and return the messages and delivery receipts buffered for a recipient that has now connected."""
+        """Remove and return the messages and delivery receipts that are buffered for a recipient.
+
+        This also forgets the recipient's own grace period, if it has one.
+        """
         self._expected.pop(name, None)
         return self._remove(name)
 

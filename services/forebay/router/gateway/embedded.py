@@ -1,4 +1,4 @@
-"""A process that runs inside the router, attached without a connection."""
+"""A client process that runs inside the router, and talks to it by direct calls instead of a connection."""
 
 import asyncio
 from collections.abc import Sequence

@@ -1,4 +1,4 @@
-"""Converts the errors of threads and messages to gRPC statuses."""
+"""Converts errors such as invalid names and undelivered messages to gRPC errors for the gateway's callers."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager

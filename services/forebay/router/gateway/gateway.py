@@ -103,7 +103,7 @@ class Gateway:
     async def _sender(
         self, request: pb.SendRequest | pb.RequestRequest, principals: Principals
     ) -> AsyncIterator[Thread]:
-        """Provide the sending thread for a call, starting it if needed."""
+        """Provide the Router thread that sends the messages of a `Send` or `Request` call, starting it if needed."""
         prefix = request.sender or DEFAULT_NAME
         with checking("sender"):
             check_name("thread", prefix)
@@ -175,7 +175,8 @@ class Gateway:
     ) -> None:
         """Disconnect a subscriber because this router is stopping.
 
-        Further messages for the subscriber are made to wait until it has subscribed again.
+        Further messages for the subscriber's groups, or for a name that it chose itself, are made to wait until it has
+        subscribed again.
         """
         process.transport.receive_pending()
         subscriber.close(thread)

@@ -97,5 +97,5 @@ class LeftMessages:
 
 
 def stream_of(message: Message) -> StreamId:
-    """Return the sender and its incarnation, which identify the ordered stream that a message belongs to."""
+    """Return the sender's address and the stream ID (incarnation), which identify a message's ordered stream."""
     return message.sender, message.head.incarnation

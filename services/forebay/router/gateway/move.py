@@ -135,8 +135,8 @@ class Move:
     def is_full(self) -> bool:
         """Return whether to pause deliveries to the subscriber during the router's shutdown.
 
-        Deliveries pause while the subscriber has acknowledged fewer than half of the messages that it was sent since
-        the shutdown began. This no longer applies once the stream has stopped accepting new messages.
+        Of the messages delivered since the shutdown began, at least half must be acknowledged for deliveries to
+        continue. This no longer applies once the stream has stopped accepting new messages.
         """
         unacknowledged = self._deliveries.last_id - self._last_earlier_id - self._acknowledged
         return self._thread.state is MOVING and unacknowledged > self._acknowledged
@@ -177,8 +177,8 @@ class Move:
     def return_stuck_jobs(self) -> None:
         """Hand the subscriber's queued load-balanced messages back to their senders, during a shutdown.
 
-        If deliveries are currently being delayed, also shorten that delay as needed, so that no queued request waits
-        for more than half of the time until its deadline.
+        Messages that may have been retransmitted stay in the queue. If deliveries are currently being delayed, also
+        shorten that delay as needed, so that no queued request waits for more than half of the time until its deadline.
         """
         if self._clock.monotonic() < self._hold_ends < math.inf:
             self._limit_hold(self._thread.queue.messages())
@@ -221,8 +221,8 @@ class Move:
     def _defers(self, probe: pb.Parcel) -> bool:
         """Return whether to postpone the answer to `probe`, a sender's search for group members.
 
-        An answer would make the sender send messages to this subscriber. It is postponed while those messages would
-        only be handed back because the router is shutting down.
+        An answer would make the sender send messages to this subscriber. It is postponed while the subscriber is full,
+        or while those messages would only be handed back because the router is shutting down.
         """
         group, _ = split(probe.recipient)
         jobs = probe.sender, probe.probe_name

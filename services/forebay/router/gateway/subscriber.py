@@ -51,7 +51,7 @@ def check_subscription(start: pb.Subscription, max_groups: int) -> None:
 
 
 class Subscriber:
-    """Serves one `Subscribe` stream: passes an endpoint's messages to the gRPC caller to acknowledge."""
+    """Serves one `Subscribe` stream: delivers messages to the gRPC caller and applies its acknowledgements."""
 
     def __init__(
         self, start: pb.Subscription, outgoing: RequestBuffer, has_backlog: Callable[[], bool], clock: Clock
@@ -89,7 +89,10 @@ class Subscriber:
         """
 
     async def handle(self, thread: Thread, message: Message) -> None:
-        """Queue a message for the gRPC caller, and then wait until the caller has capacity for another one."""
+        """Queue a message for the gRPC caller, and then wait until the caller has capacity for another one.
+
+        A message that is too large for the caller is dropped. During a shutdown, the message may be withheld.
+        """
         if self.move and not await self._passes(thread, self.move, message):
             return
         content = content_of(message).SerializeToString()
@@ -233,7 +236,8 @@ class Subscriber:
     def close(self, thread: Thread) -> None:
         """Stop the Router thread that received messages for this stream.
 
-        The senders of unacknowledged messages are told that the subscriber has gone.
+        The senders of unacknowledged messages are told that the subscriber has gone, unless a stopping router has
+        postponed those messages until the subscriber reconnects.
         """
         thread.stop()
         self._capacity.set()

@@ -12,7 +12,7 @@ class UnacknowledgedDeliveries:
         self.last_id = 0
         self.nbytes = 0
         self.by_id: dict[int, tuple[Message, int]] = {}
-        """Each message with its size, oldest first."""
+        """Each unacknowledged message and its size in bytes, by delivery ID, oldest first."""
 
     @property
     def oldest_id(self) -> float:

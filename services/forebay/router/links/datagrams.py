@@ -27,11 +27,14 @@ and ignore it.
 FRAGMENT_BYTES = 1200
 """Payload per datagram, small enough for common path MTUs."""
 MAX_FRAGMENTS = 20_000
-"""Maximum number of datagrams into which one message is split. This limits a message to 24 MB."""
+"""Maximum number of datagrams per message in protocol version 1. This limits a message to 24 MB."""
 RETAINED_MESSAGES = 64
 """Recent messages that are retained for retransmission."""
 NACK_SECONDS = 0.05
-"""Silence after which missing fragments are requested, and the interval between such requests."""
+"""Seconds without a new fragment of an incomplete message after which its missing fragments are requested.
+
+The request (NACK) is repeated at the same interval.
+"""
 SKIP_SECONDS = 3.0
 """Seconds after which the receiver gives up on a message whose fragments have not all arrived.
 
@@ -42,7 +45,7 @@ MAX_NACKED = 500
 
 _HEADER = struct.Struct("!3sBBQQIHH")
 HEADER, PAYLOAD = slice(_HEADER.size), slice(_HEADER.size, -MAC_BYTES)
-"""The parts of a serialized datagram."""
+"""The slices that select the header and the payload from a serialized datagram."""
 OVERHEAD_BYTES = _HEADER.size + MAC_BYTES
 
 
@@ -58,9 +61,9 @@ class Kind(IntEnum):
     NACK = 4
     """List of a message's missing fragments; an empty list means all."""
     SEGMENT = 5
-    """Version 2: part of the message stream."""
+    """A datagram that carries a piece (segment) of the message stream, in protocol version 2."""
     ACK = 6
-    """Version 2: the segments that have arrived."""
+    """A datagram that acknowledges the stream segments that have arrived, in protocol version 2."""
 
 
 _KINDS = {kind.value: kind for kind in Kind}
@@ -76,7 +79,7 @@ class Datagram(NamedTuple):
     This flag keeps an attacker from reflecting a datagram back to its own sender.
     """
     session: int
-    """Session ID, chosen by the caller."""
+    """The session ID, chosen by the router that opened the session."""
     cookie: int
     sequence: int = 0
     """Message number within the session and direction, from 1."""

@@ -33,10 +33,10 @@ HELLO_SECONDS = 5.0
 This applies to UDP links, and to the test connections that check which router is at an address.
 """
 POLL_SECONDS = 0.2
-"""Seconds between two kinds of periodic checks on outgoing links.
+"""Seconds between the periodic checks on outgoing links to other routers.
 
-One checks whether the other router's own connection to this router was lost. The other looks for links that lead to the
-same router.
+One check notices when the other router's own connection to this router is lost. Another looks for links that lead to
+the same router.
 """
 
 LINK = f"/{pb.DESCRIPTOR.services_by_name['RouterService'].full_name}/Link"
@@ -61,9 +61,9 @@ class LinkDialer:
         It is empty if the link is up, if no attempt has been made yet, or if no connection is needed.
         """
         self.is_self = False
-        """Whether the address leads to this router itself, as a peer address may."""
+        """Whether the dialed address has turned out to be this router's own, which can happen with a peer address."""
         self.neighbor: Neighbor | None = None
-        """The router that was last linked."""
+        """The other router that this outgoing link last reached, or None."""
         self.task: asyncio.Task[None] | None = None
         """The task that executes `run`, once started."""
         self._neighbors = neighbors
@@ -95,7 +95,7 @@ class LinkDialer:
 
     @property
     def owns_stream(self) -> bool:
-        """Whether this dialer opened the gRPC stream in use. It is always False for a UDP link."""
+        """Whether the link is running on a gRPC stream that this dialer opened. It is always False for a UDP link."""
         return self._stream is not None
 
     @property
@@ -148,7 +148,7 @@ class LinkDialer:
             await self._clock.sleep(POLL_SECONDS)
 
     def _reached(self) -> bool:
-        """Return whether the link to the router that was last reached is up.
+        """Return whether there is a working link to the router that this dialer last reached.
 
         That router is looked up again, because it has a new `Neighbor` object after a restart or a timeout.
         """
@@ -193,10 +193,11 @@ class LinkDialer:
         return hello
 
     async def is_misdirected(self) -> bool:
-        """Return whether to reconnect, because the peer's address now resolves to a different router.
+        """Test which router is now at the dialed address, and return whether this dialer should reconnect.
 
-        If this dialer's own connection is in use, it is given up only if there is no link to that different router yet.
-        If the test connection fails, the result is True unless that own connection is in use or `is_self` is set.
+        It should if the address now leads to a different router. However, if a stream that this dialer opened is in
+        use, it is given up only if there is no link to that different router yet. If the test connection fails, the
+        result is True unless such a stream is in use or `is_self` is set.
         """
         hello = await self._probe()
         if hello is None:

@@ -11,10 +11,10 @@ MIN_BYTES = 16 * 1024
 MAX_BYTES = 32 * 1024 * 1024
 TARGET_SECONDS = 0.5
 TARGET_ROUND_TRIPS = 4
-"""The number of round trips' worth of data that a link may have unacknowledged.
+"""Number of round trips that are added to `TARGET_SECONDS` when sizing a link's limit on bytes in flight.
 
-The limit on unacknowledged bytes is the amount that the link delivers in `TARGET_SECONDS` plus this many round trips.
-The extra round trips keep the link busy while it recovers from a lost packet.
+The limit adapts to roughly the amount that the link delivers in that total time. The extra round trips keep the link
+busy while it recovers from a lost packet.
 """
 FRAMES_PER_LIMIT = 8
 MIN_FRAME_BYTES = 4096

@@ -10,7 +10,7 @@ from forebay.runtime.clock import Clock
 
 
 class LinkStream:
-    """Passes incoming messages to a `Neighbor`, and yields its outgoing ones.
+    """Runs one `Link` stream to another router, for which a `Neighbor` handles and supplies the messages.
 
     Requests and responses have the same encoding, so both are handled as `LinkRequest`.
     """
@@ -32,7 +32,7 @@ class LinkStream:
         neighbor.end = self.end
 
     def end(self) -> None:
-        """End the stream, because it was replaced or has timed out."""
+        """End this stream to the other router, for example because it was replaced or has timed out."""
         self._ended = True
         self._wakeup.set()
         if self._deadline and not self._deadline.expired():

@@ -156,7 +156,7 @@ class Neighbor:
         self.missed: deque[CrashRecord] = deque()
         """The notices about crashed processes that this linked router has missed and has yet to be sent."""
         self.clock_lead_ms = 0
-        """How far a peer's clock is ahead of this router's; 0 if unknown."""
+        """Milliseconds by which the linked router's wall clock is ahead of this router's, or 0 if unknown."""
         self._neighbors = neighbors
         self._threads = pb.ThreadChanges()
         self._routes: pb.RouteChanges | None = None
@@ -187,7 +187,7 @@ class Neighbor:
         self.beat()
 
     def send_threads(self, entries: list[ThreadRecord], groups: list[str]) -> None:
-        """Queue the complete list of local threads and groups."""
+        """Queue the complete list of this router's endpoints (Router threads) and groups for the peer router."""
         self._threads = pb.ThreadChanges(added=map(thread_entry, entries), complete=True, groups_added=groups)
         self.outlet.wake()
 
@@ -197,19 +197,19 @@ class Neighbor:
         self.outlet.wake()
 
     def send_alarm(self, alarm: pb.Alarm) -> None:
-        """Queue a change of an alarm."""
+        """Queue an alarm's new state to be sent to the linked router."""
         copy = pb.Alarm()
         copy.CopyFrom(alarm)
         self._alarms.append(copy)
         self.outlet.wake()
 
     def thread_added(self, entry: ThreadRecord) -> None:
-        """Queue the announcement of a new local thread."""
+        """Queue an update that tells the peer router about a new endpoint (Router thread) at this router."""
         self._threads.added.append(thread_entry(entry))
         self.outlet.wake()
 
     def thread_removed(self, name: str) -> None:
-        """Queue the announcement that a local thread has ended."""
+        """Queue an update that tells the peer router that an endpoint (Router thread) has left this router."""
         added = [entry for entry in self._threads.added if entry.name != name]
         if len(added) < len(self._threads.added):
             del self._threads.added[:]
@@ -218,7 +218,7 @@ class Neighbor:
         self.outlet.wake()
 
     def threads_moving(self, names: Sequence[str]) -> None:
-        """Queue the announcement that local threads will register at another router."""
+        """Queue an update that tells the peer router that these endpoints will move to another router."""
         self._threads.moving.extend(names)
         self.outlet.wake()
 
@@ -424,10 +424,10 @@ class LocalProcesses(Protocol):
         ...
 
     def has_returned(self, alarm: pb.Alarm, clock_lead_ms: int) -> bool:
-        """Return whether a crash alarm from another router is outdated.
+        """Return whether the client process that a crash alarm names has since reconnected to this router.
 
-        It is if the client process has reconnected to this router since the reported crash. The other router may have
-        noticed that crash only after the reconnect.
+        The alarm, which comes from another router, is then outdated. That router may have noticed the crash only after
+        the reconnect.
         """
         ...
 
@@ -565,11 +565,13 @@ class NeighborTable:
         return neighbor
 
     def _crashes_since(self, neighbor: Neighbor) -> float:
-        """Return the monotonic time of the earliest process crash to report to a newly linked router.
+        """Return the cutoff time for resending past crash notices to a newly linked router.
 
-        A router of this domain is notified of all past crashes, and a router of another domain only of crashes from now
-        on. For a router that does not support late crash notices, the result is infinity. This method is not called for
-        a router that reconnects while its `Neighbor` still exists.
+        Process crashes before this monotonic time are not resent. There is no cutoff for a router of this domain. For a
+        router of another domain, the cutoff is the current time. For a router that does not support resent notices, it
+        is infinity.
+
+        This method is not called for a router that reconnects while its `Neighbor` still exists.
         """
         if not neighbor.may_catch_up:
             return math.inf  # release 0.7.0 would pass a late notice to processes that started after the crash
@@ -692,7 +694,7 @@ class NeighborTable:
     # Updates from other routers.
 
     def learn_threads(self, neighbor: Neighbor, changes: pb.ThreadChanges) -> None:
-        """Apply a peer's changes of threads and groups."""
+        """Update the routing tables with the endpoint and group changes that a peer router has announced."""
         switch, outlet = self._switch, neighbor.outlet
         # Moving threads get the same grace period as the threads of a peer that is lost without notice.
         switch.unknown_recipients.expect(changes.moving, RESTART_FACTOR, neighbor.recovery_limit)
@@ -748,14 +750,21 @@ class NeighborTable:
             self._alarm_source = None
 
     def _is_forgotten_in_error(self, alarm: pb.Alarm, neighbor: Neighbor) -> bool:
-        """Return whether a peer router clears a stall because it has lost a thread that this router still reaches."""
+        """Return whether a peer router has wrongly cleared a "recipient stalled" alarm.
+
+        A peer clears the alarm when it loses contact with the stalled thread. That is wrong if this router still
+        reaches the thread other than through that peer.
+        """
         if alarm.name != ALARM_RECIPIENT_STALLED or not self._switch.alarms.is_forgetting(alarm):
             return False
         thread = self._switch.registry.entries.get(split(alarm.origin)[0])
         return thread is not None and thread.outlet is not neighbor.outlet
 
     def _clock_lead_ms(self) -> int:
-        """Return how far the domain's most advanced clock is ahead of this router's."""
+        """Return by how many milliseconds the peer router with the latest clock is ahead of this router.
+
+        The result is 0 if no peer is ahead.
+        """
         leads = [neighbor.clock_lead_ms for neighbor in self._known.values() if neighbor.inside]
         return max([0, *leads])
 

@@ -36,7 +36,10 @@ class RouteTable(Generic[L]):
         self._offers: dict[L, list[RouteEntry[L]]] = {}
 
     def outside(self, link: L, domain: str, cost: int, routes: Iterable[pb.Route]) -> None:
-        """Set the routes through a link to another domain: that domain itself, and those that it advertises."""
+        """Replace the routes that use `link`, which leads to a router in another domain.
+
+        They are the direct route to `domain`, and the onward `routes` that the other router advertises.
+        """
         direct: RouteEntry[L] = RouteEntry(link, (domain,), cost, outside=True)
         onward = [RouteEntry(link, (domain, *route.path), cost + route.cost, outside=True) for route in routes]
         self._offers[link] = [direct, *filter(self._usable, onward)]

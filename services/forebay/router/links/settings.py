@@ -87,8 +87,8 @@ class LinksSettings:
     def _certificate_name(self, address: str) -> str:
         """Return the name to expect in the TLS certificate of the peer router at `address`.
 
-        This is normally `server_name`. If the address is the Kubernetes Service of a Router resource, the name is
-        derived from that Service, because each Router has its own certificate.
+        This is normally `server_name`. If that is set and the address is the Kubernetes Service of a Router resource,
+        the name is derived from that Service, because each Router has its own certificate.
         """
         service = ROUTER_SERVICE.fullmatch(address)
         if not (service and self.server_name):

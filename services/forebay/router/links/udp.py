@@ -32,7 +32,10 @@ from forebay.runtime.network.address import parse_address
 
 MAX_SESSIONS = 1000
 MAX_COOKIES = 1000
-"""Maximum number of cookies issued to callers that have not opened their session yet."""
+"""Maximum number of handshake cookies remembered for routers that are still opening a UDP session.
+
+Beyond this, the oldest cookie is forgotten.
+"""
 MAX_QUEUED = 1000
 """Number of unread messages above which a session is closed."""
 INIT_SECONDS = 0.2
@@ -178,7 +181,10 @@ class SegmentSession(UdpSession):
 
 
 class NackSession(UdpSession):
-    """A session of version 1, for older routers. They acknowledge no datagrams, so there is no congestion control."""
+    """A UDP link session with protocol version 1, which older routers use.
+
+    The receiver requests missing fragments, but acknowledges no datagrams. There is therefore no congestion control.
+    """
 
     reliable = False
 

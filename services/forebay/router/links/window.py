@@ -50,7 +50,7 @@ class Frame:
     It is None once the frame has been retransmitted, because an acknowledgement could then be for either transmission.
     """
     limited: bool
-    """Whether a higher limit on bytes in flight would have been useful when this frame was sent.
+    """Whether the link's limit on unacknowledged bytes may have been slowing the sender when this frame was sent.
 
     That is assumed if the frame is a fragment of a request, or if at least half of the limit was in use.
     """
@@ -68,7 +68,10 @@ class SendWindow:
         self.retry = retry
         """The settings for retransmitting frames on this link. They may be replaced at any time."""
         self.reliable = True
-        """Whether the stream in use delivers every frame, so that only a new stream needs retransmissions."""
+        """Whether the link's current connection delivers every frame for as long as it stays open.
+
+        If so, frames are retransmitted only after a reconnect.
+        """
         self.limit = FlightLimit()
         self._epoch = epoch
         self._fragments = fragments
@@ -166,7 +169,10 @@ class SendWindow:
         return [frame.contents for frame in frames if frame.contents is not None]
 
     def restart(self, now: float) -> None:
-        """Switch to a new stream, which may take another path, and retransmit all unacknowledged frames."""
+        """Prepare for a new connection of the link by queuing all unacknowledged frames for retransmission.
+
+        The limit on bytes in flight is reset, because the new connection may take another network path.
+        """
         self.limit, self._timeouts = FlightLimit(), 0
         self._retransmit(now)
 

@@ -26,7 +26,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class BacklogStore:
-    """Runs a worker for each slow thread's backlog of broadcasts."""
+    """Stores in Redis the broadcasts that are buffered for slow endpoints (Router threads).
+
+    It runs one `BacklogWorker` for each such endpoint.
+    """
 
     def __init__(self, spill: Spill, held: HeldBroadcasts, tasks: Supervisor) -> None:
         self._spill = spill

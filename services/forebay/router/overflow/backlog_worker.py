@@ -32,9 +32,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class BacklogWorker:
-    """Moves one backlog to and from Redis until the backlog ends.
+    """Moves the broadcasts that are buffered for one slow endpoint (its backlog) to and from Redis.
 
-    Each worker has its own task, because it may have to wait for another router's lease.
+    It runs until the backlog is deleted or handed over to another router. Each worker has its own task, because it may
+    have to wait for another router's lease.
     """
 
     def __init__(self, backlog: Backlog, spool: Spool) -> None:

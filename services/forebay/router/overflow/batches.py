@@ -1,4 +1,4 @@
-"""Sizes the reads and writes with which messages go to and from Redis."""
+"""Helpers that write spilled messages to Redis, and read them back, in batches of limited size."""
 
 from collections.abc import Iterable
 from itertools import islice
@@ -25,7 +25,7 @@ def next_batch(parcels: Iterable[pb.Parcel]) -> list[bytes]:
 
 
 async def read_batch(spool: Spool, nbytes: int) -> list[Entry]:
-    """Read the next entries, of about `nbytes` in total. Raises `SpillError`."""
+    """Read the next spilled message batches from Redis, about `nbytes` in total. Raises `SpillError`."""
     state = spool.state
     waiting = state.backlog.entries + state.resend.entries
     mean = max(1, (state.backlog.bytes + state.resend.bytes) // max(1, waiting))

@@ -1,6 +1,6 @@
-"""Spills messages to Redis when one of the router's output queues is full, and reads them back later.
+"""Spills messages to Redis when an output queue of the router reaches its memory limit, and reads them back later.
 
-Each full output queue gets its own overflow queue in Redis.
+Each such output queue gets its own overflow queue in Redis.
 """
 
 import secrets

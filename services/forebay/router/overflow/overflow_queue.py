@@ -47,7 +47,7 @@ class Position(Enum):
     """How a message batch relates to the queued batches of its sender: next, duplicate or out of order."""
 
     NEXT = "next"
-    """The batch directly follows its sender's queued batches, or is the first from that sender."""
+    """The batch may be queued: it is the first from its sender, or skips no batch that will be retransmitted."""
     DUPLICATE = "duplicate"
     """The batch is a retransmission, and the overflow queue already has its messages."""
     EARLY = "early"
@@ -103,7 +103,11 @@ class OverflowQueue:
         """Create an empty queue for `outlet`. `wake` is called when `transfer` has work to do."""
         self.outlet = outlet
         self.usable = True
-        """Whether the last attempt to move messages to or from Redis succeeded."""
+        """Whether new messages can be written to Redis.
+
+        It is False after Redis has failed or has refused this queue's write, until a transfer that is allowed to write
+        succeeds.
+        """
         self.closed = False
         """Whether the output queue is closed, so that its messages in Redis can be deleted."""
         self.wake = wake
@@ -265,7 +269,7 @@ class OverflowQueue:
             self._stored = 0
 
     async def _store(self) -> None:
-        """Write one batch from the write buffer."""
+        """Write the oldest messages of the in-memory write buffer to Redis, as many as fit into one write."""
         batch = next_batch(self._unwritten)
         try:
             await self._spool.append(Kind.BACKLOG, batch)
