@@ -1,4 +1,7 @@
-"""Converts and checks the arguments of the clients, so that a mistake is refused where it is made."""
+"""Validates and converts the arguments passed to Forebay's client libraries.
+
+A wrong type or value thus raises an error in the call that passed it.
+"""
 
 import math
 import operator
@@ -60,9 +63,10 @@ def as_bytes(name: str, value: Body) -> bytes:
 
 
 def as_name(name: str, value: str) -> str:
-    """Check that `value` is usable as the name of a queue, consumer or publisher, and return it.
+    """Check the type and length of a short string argument, such as a queue name or routing key, and return it.
 
-    `name` is the argument's name for error messages. Raises `TypeError` or `ArgumentError`.
+    `value` is the string to check, and `name` is the argument's name for error messages. Raises `TypeError` or
+    `ArgumentError`.
     """
     if not isinstance(value, str):
         raise TypeError(f"{name} is {value!r}: use a str")

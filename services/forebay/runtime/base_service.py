@@ -93,7 +93,7 @@ class BaseSelection(Generic[R]):
         return False
 
     def not_running(self, kind: str) -> list[ResourceResult]:
-        """Return the result of each resource for the case that configuration errors keep the service from starting.
+        """Return the per-resource results to report when configuration errors keep the service from starting.
 
         Each child resource of the service, such as a queue, gets an error saying that the service is not running.
         """
@@ -125,7 +125,11 @@ class BaseService(ResourceService, Generic[R, S]):
         self._data = DataDirectoryLock(directory)
         self._tasks: Supervisor
         self._applied: R | None = None
-        """The last valid version of the resource that configures this service. `_configure` sets it."""
+        """The resource that configures this service, such as its Store, as currently applied.
+
+        This is the last valid version, without any access that a later invalid version has revoked. `_configure` sets
+        it.
+        """
         self._access: Sequence[AccessRule] = ()
         """The access rules in effect, in expanded form.
 
@@ -175,7 +179,7 @@ class BaseService(ResourceService, Generic[R, S]):
         return await self._configure(resource, selection)
 
     async def plan(self, document: ConfigDocument) -> Plan:
-        """Return the per-resource results that applying a configuration would give, without applying it."""
+        """Validate a configuration without applying it, and return the result for each resource."""
         return Plan(self._select(document, dry_run=True).results)
 
     def access(self) -> Sequence[AccessRule]:
@@ -192,7 +196,7 @@ class BaseService(ResourceService, Generic[R, S]):
     def is_unlisted_client(self, principal: str) -> bool:
         """Return whether `principal` is the certificate name of a client that `spec.clients` does not list.
 
-        For example, the client may have been removed from that list.
+        For example, the client may have been removed from that list. The result is always False outside Kubernetes.
         """
         return self._clients is not None and is_unlisted_client(principal, self._identity[0], self._clients)
 

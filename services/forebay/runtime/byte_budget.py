@@ -52,7 +52,7 @@ class ByteBudget:
             raise
 
     def release(self, size: int) -> None:
-        """Give `size` reserved bytes back to the budget, and wake the waiters that now fit."""
+        """Give `size` reserved bytes back to the budget, and wake waiters in FIFO order for as long as they fit."""
         self.used -= size
         self._admit()
 

@@ -54,7 +54,10 @@ class ForebayError(Exception):
     """Base class of the errors that Forebay raises deliberately. They can be pickled."""
 
     may_arrive = False
-    """After a failed publish: whether the message may be stored all the same, so that a retry could duplicate it."""
+    """Whether a message may be stored even though publishing it failed with this error.
+
+    If so, a retry could duplicate the message.
+    """
 
     def __reduce__(self) -> tuple[Any, ...]:
         # The default calls the constructor with the message, which most subclasses do not take.

@@ -182,7 +182,7 @@ class Host:
         return chain(own, self._refusals.collect(), self.service.collect())
 
     async def _listen(self) -> list[str]:
-        """Start the gRPC server, and return the full names of the gRPC services that it offers.
+        """Start the gRPC server, and return the full names of its gRPC services, except health and reflection.
 
         Until the service is ready, the server answers only health checks.
         """

@@ -17,7 +17,7 @@ BASE_BYTES = 64 << 20
 HIGH, CRITICAL = 0.7, 0.85
 """Fractions of the usable memory (the limit minus `BASE_BYTES`) at which high and critical pressure begin."""
 NEAR = 0.05
-"""Distance below the high-pressure threshold within which a process counts as near memory pressure.
+"""Margin below the threshold of high memory pressure in which `is_near_pressure` is already true.
 
 It is a fraction of the usable memory, which is the limit minus `BASE_BYTES`.
 """
@@ -34,7 +34,8 @@ MAX_REUSED_BYTES = 8 << 20
 COPIES, EXPECT_SECONDS = 3, 5.0
 """Settings for the memory that the process reserves for handling its next large message.
 
-The reserve is `COPIES` times the size of the largest data item handled in the last `EXPECT_SECONDS` seconds.
+The reserve is `COPIES` times the size of the largest recent data item, up to about a third of the usable memory. It
+lasts for `EXPECT_SECONDS` seconds after that item.
 """
 UNLIMITED_SPARE_BYTES = 256 << 20
 """Bytes of free memory that `ProcessMemory.spare` reports if the process has no memory limit."""
@@ -120,7 +121,8 @@ class ProcessMemory:
     def expect(self, size: int) -> None:
         """Record that a data item of `size` bytes is being handled.
 
-        For the next `EXPECT_SECONDS`, memory is reserved in case another item of that size arrives.
+        For the next `EXPECT_SECONDS`, memory is reserved in case another item of that size arrives. This does nothing
+        if memory is already reserved for a larger item.
         """
         if size >= self._expected:
             self._expected, self._expected_until = size, time.monotonic() + EXPECT_SECONDS
@@ -128,7 +130,7 @@ class ProcessMemory:
     def set_limit(self, limit: int) -> None:
         """Set the process's memory limit in bytes.
 
-        This also adapts to the limit how much freed memory the C allocator keeps for reuse; see mallopt(3).
+        A new nonzero limit also adjusts how much freed memory the C allocator keeps for reuse; see mallopt(3).
         """
         is_changed = limit != self.limit
         self.limit = limit
@@ -152,7 +154,8 @@ class ProcessMemory:
     def pressure(self) -> Pressure:
         """Measure how close the process is to its memory limit.
 
-        If memory is short, this tries to return freed memory to the operating system, and then measures again.
+        If memory is short, this tries to return freed memory to the operating system, and then measures again. It skips
+        that step if the previous attempt was very recent.
         """
         if not self.limit:
             return Pressure.NORMAL

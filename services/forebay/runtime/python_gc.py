@@ -31,10 +31,11 @@ def tune_garbage_collector() -> None:
 
 @contextmanager
 def freeze_after_startup() -> Iterator[None]:
-    """Wrap a service's start-up: exclude all existing objects from garbage collection, and collect afterward.
+    """A context manager for a service's start-up that exempts all earlier objects from garbage collection.
 
-    The objects that exist before the block are mainly imported modules, which are never freed. Objects that the block
-    creates stay collectable, because a queue that is loaded at start-up must be freed if it is deleted later.
+    Those objects are mainly imported modules, which are never freed. Objects that the `with` block creates stay
+    collectable, because a queue that is loaded at start-up must be freed if it is deleted later. After the block, a
+    full collection runs, and the collector's threshold is set to `COLLECT_AFTER`.
     """
     gc.freeze()
     yield
@@ -46,7 +47,8 @@ async def collect_regularly(sleep: Callable[[float], Awaitable[None]]) -> None:
     """Run a full garbage collection at regular intervals, to free the reference cycles of closed connections.
 
     With only the `COLLECT_AFTER` threshold, cycles of long-lived objects would pile up for hours. Some cycles cannot be
-    avoided: grpcio leaves one behind for each call.
+    avoided: grpcio leaves one behind for each call. The collection is skipped while the collector is disabled, or while
+    the process has more than `MAX_COLLECTED_BLOCKS` memory blocks.
     """
     while True:
         await sleep(COLLECT_SECONDS)

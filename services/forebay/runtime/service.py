@@ -103,11 +103,11 @@ class Service(Protocol):
         """
 
     async def flush_streams(self, deadline: float) -> None:
-        """During shutdown, wait briefly until final responses that clients do not acknowledge have been written.
+        """During shutdown, wait briefly until the final responses of the gRPC streams have been written.
 
-        This is called after `quiesce` and before the gRPC server stops. The stopping server waits until clients have
-        received the responses that were already written. A response that is written later can be lost when its
-        connection closes.
+        This concerns responses that clients do not acknowledge. It is called after `quiesce` and before the gRPC server
+        stops. The stopping server waits until clients have received the responses that were already written. A response
+        that is written later can be lost when its connection closes.
 
         `deadline` is the event loop time at which the remaining calls are cancelled.
         """
@@ -134,9 +134,9 @@ class Service(Protocol):
         return ()
 
     def packable_bytes(self) -> int:
-        """Return how many bytes a compaction job could still compress in one of the service's backlogs in Redis.
+        """Return the largest number of bytes that a compaction job could still compress in any one Redis backlog.
 
-        The result is for the backlog that has the most such bytes.
+        The backlogs of durable subscriptions are left out.
         """
         return 0
 

@@ -31,7 +31,7 @@ class ServiceState:
         self.phase = Phase.STARTING
         self.certificates = certificates
         self.runtime_degradations: Callable[[], Iterable[Degradation]] = tuple
-        """Returns the problems of the gRPC server and the process."""
+        """A function that returns the current problems of the gRPC server and the process, such as low memory."""
         self._service = service
 
     @property
@@ -60,9 +60,9 @@ class ServiceState:
         return list(self._service.spill_backlogs())
 
     def packable_bytes(self) -> int:
-        """Return how many bytes a compaction job could still compress in one of the service's backlogs in Redis.
+        """Return the largest number of bytes that a compaction job could still compress in any one Redis backlog.
 
-        The result is for the backlog that has the most such bytes.
+        The backlogs of durable subscriptions are left out.
         """
         return self._service.packable_bytes()
 

@@ -24,7 +24,10 @@ def in_thread(work: Callable[[], T]) -> asyncio.Future[T]:
 
 
 async def finished(work: Awaitable[T]) -> T:
-    """Run work to its end even if the caller is cancelled; the cancellation is raised after that."""
+    """Await `work` to completion and return its result, even if the calling task is cancelled meanwhile.
+
+    In that case, `CancelledError` is raised once the work has finished.
+    """
     task = asyncio.ensure_future(work)
     cancelled: asyncio.CancelledError | None = None
     while not task.done():
@@ -48,9 +51,10 @@ class Supervisor:
         self._crash: TaskCrashedError | None = None
 
     def spawn(self, name: str, work: Work, restart: BackoffSettings | None = None) -> asyncio.Task[None]:
-        """Run `work()` as a task.
+        """Start `work()` as a supervised background task, and return the task.
 
-        If it raises, restart it with the back-off `restart`; without one, the service fails.
+        If the task raises an exception and `restart` is given, it is restarted with that back-off. Without `restart`,
+        an exception makes the service fail.
         """
         run = self._run_once(name, work) if restart is None else self._run_with_restart(name, work, restart)
         task = asyncio.get_running_loop().create_task(run, name=name)

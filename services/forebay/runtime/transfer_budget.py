@@ -114,7 +114,7 @@ class TransferBudget:
 
     @contextmanager
     def holder(self) -> Iterator[Hashable]:
-        """Provide a new key under which the block can reserve bytes, and release that reservation after the block.
+        """A context manager that yields a new key for reserving bytes, and releases the reservation on exit.
 
         The release is delayed by one iteration of the event loop. A read from the page cache completes without yielding
         to the loop. With an immediate release, any number of such reads could run before the next memory check.

@@ -21,7 +21,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Configuration:
-    """Applies documents to a service, whether they come by gRPC or from files."""
+    """Applies configuration documents to a running service, whether they come over gRPC or from files."""
 
     def __init__(self, apply: Apply, service: ResourceService | None = None) -> None:
         self._apply = apply

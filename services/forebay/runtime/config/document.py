@@ -25,15 +25,16 @@ class ConfigDocument:
     """
 
     revision: int
-    """Starts at 1 and increases with every change."""
+    """The configuration's version number, which starts at 1 and increases with every change."""
     manifests: tuple[dict[str, Any], ...] = ()
     """The resources, as they appear in YAML files."""
     secrets: Mapping[str, Mapping[str, Secret]] = field(default_factory=dict)
     """Keys and values of each Secret, by `namespace/name`."""
     from_kubernetes: bool = False
-    """Whether the document came from the operator, so that a resource that disappears was deleted through Kubernetes.
+    """Whether this configuration came from the Kubernetes operator.
 
-    The pod that receives the document sets this, and it is not encoded.
+    If so, a resource that is no longer in the configuration was deleted through Kubernetes. The pod that receives the
+    document sets this field, which is not serialized.
     """
 
     def referenced(self, namespace: str, name: str, key: str, source: str) -> Secret:

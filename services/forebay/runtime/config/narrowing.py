@@ -38,7 +38,7 @@ class StatedConfig:
     A manifest that could not be read is represented by an empty one, which revokes no access.
     """
     secrets: Mapping[str, Mapping[str, Secret] | None] = field(repr=False)
-    """The keys and values of each Secret by name, or None for a Secret that is unreadable."""
+    """The keys and values of each Secret by `namespace/name`, or None for a Secret that is unreadable."""
     is_complete: bool = True
     """Whether this configuration lists all of the user's resources and Secrets.
 

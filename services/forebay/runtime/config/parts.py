@@ -108,7 +108,10 @@ def within_limit(parts: Iterable[Part]) -> list[Part]:
 
 
 def assemble(revision: int, parts: Sequence[Part]) -> ConfigDocument:
-    """Join parts into one document, with the child resources last and sorted by name."""
+    """Join the parts of a split configuration into one document.
+
+    The manifests are sorted by kind and name, with the service's child resources, such as queues, last.
+    """
     if revision < 1:
         raise invalid_document("revision", f"must be at least 1, not {revision}")
     secrets: dict[str, dict[str, Secret]] = {}

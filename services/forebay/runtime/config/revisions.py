@@ -31,7 +31,10 @@ class ResourceResult(NamedTuple):
         return self._replace(violations=(*self.violations, *violations))
 
     def but(self, *violations: FieldViolation) -> "ResourceResult":
-        """Call `with_violations`. This former name is kept for compatibility."""
+        """Return a copy with additional validation errors.
+
+        This is the former name of `with_violations`, and is kept for compatibility.
+        """
         return self.with_violations(*violations)
 
     @property

@@ -26,9 +26,9 @@ MIN_ACCEPTS, MAX_ACCEPTS = 4, 64
 Each method starts at the minimum and gains one operation per accepted call, so only busy methods have many.
 """
 PROMPT_SECONDS = 1.0
-"""An accept operation that completes within this many seconds may have found a gRPC call already waiting.
+"""Threshold in seconds below which a wait for a new gRPC call counts as having ended at once.
 
-That is used as a sign that the server is falling behind.
+The call may then already have been queued inside gRPC. That is used as a sign that the server is falling behind.
 """
 
 log = structlog.stdlib.get_logger(__name__)
@@ -102,10 +102,12 @@ class AcceptingServer:
         self._handlers |= {f"/{service}/{name}": handler for name, handler in handlers.items()}
 
     def take_saturation(self, calls: int) -> bool:
-        """Return whether the server may have fallen behind in accepting the last `calls` calls, and reset that state.
+        """Return whether the server may have fallen behind in accepting the last `calls` calls.
 
-        It also returns True if most of these calls were for generic or unknown methods. gRPC accepts such calls without
-        this wrapper, so it is not known whether they had to wait.
+        The result is also True if most of these calls were for generic or unknown methods. gRPC accepts such calls
+        without this wrapper, so it is not known whether they had to wait.
+
+        The measurement is then reset, so that the next result covers only later calls.
         """
         is_saturated = self._is_saturated or self._recent_accepts < calls // 2
         self._is_saturated = False

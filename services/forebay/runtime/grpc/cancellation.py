@@ -11,7 +11,7 @@ from forebay.util.cancellation import cancellation
 
 
 def failed(problem: str, code: grpc.StatusCode = grpc.StatusCode.UNAVAILABLE) -> AioRpcError:
-    """Create an `AioRpcError` for a call that ended unexpectedly although gRPC reported no error."""
+    """Create an `AioRpcError` with the given description and status code, as if gRPC had reported it."""
     return AioRpcError(code, Metadata(), Metadata(), problem)
 
 

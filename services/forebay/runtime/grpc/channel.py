@@ -87,7 +87,7 @@ class ClientChannel:
     process does not inherit that thread, so its calls would hang.
     """
     _in_use_by = 0
-    """The ID of the process that first used a gRPC channel, or 0.
+    """The ID of the process that most recently created a gRPC channel, or 0.
 
     It is used to detect calls from a forked child process.
     """
@@ -142,7 +142,8 @@ class ClientChannel:
     def get(self) -> grpc.aio.Channel:
         """Return the gRPC channel to use for the next call, creating or replacing it if necessary.
 
-        Raises `ClientError` if this channel is closed, or if gRPC cannot work in this process.
+        Raises `ClientError` if this channel is closed or is in use on another running event loop, or if gRPC cannot
+        work in this process.
         """
         if self._closed:
             raise ClosedError(f"the client of {self.target.removeprefix('dns:///')} is closed: create another")

@@ -17,9 +17,12 @@ MACOS_OPEN_FILES = 10_240
 macOS reports no hard limit, yet it can refuse high values. It always allows this one.
 """
 RESERVED_FILES = 512
-"""Number of file descriptors that connections may not use, so that a service can always open its files."""
+"""Number of file descriptors that connections may not use, so that a service can still open its files.
+
+Fewer are reserved if the open-file limit is very low.
+"""
 CONNECTION_BYTES, TLS_CONNECTION_BYTES = 16 << 10, 66 << 10
-"""Memory of an idle connection in gRPC."""
+"""Approximate bytes of memory that gRPC uses for one idle connection, without and with TLS."""
 
 
 def raise_open_file_limit() -> None:

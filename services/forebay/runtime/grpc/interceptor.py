@@ -76,10 +76,10 @@ class Logins:
     """
 
     def identify(self, call: OpenCall) -> bool:
-        """Check a call's password login. Return True if it allows the call, or False to let the access rules decide.
+        """Check the password login of a gRPC call, and return whether that login authorizes the call.
 
-        Raises `ServiceError` to refuse the call. This is called again for a running call whenever its permissions may
-        have changed.
+        If the result is False, the access rules decide. Raises `ServiceError` to refuse the call. This is called again
+        for a running call whenever its permissions may have changed.
         """
         return False
 
@@ -187,7 +187,8 @@ class CallGuard:
     def _accept(self, call: OpenCall, streaming: bool) -> None:
         """Authorize an incoming gRPC call, and count it against the limit on concurrent calls.
 
-        The call stays counted until `_release`. If it is refused, count the refusal and raise `ServiceError`.
+        The call stays counted until `_release`. Raises `ServiceError` if it is refused. The refusal is recorded in
+        `refusals`, unless the cause is that the service is not accepting calls.
         """
         if not call.method.startswith(HEALTH):
             self.admit()
@@ -373,7 +374,7 @@ class Interceptor(grpc.aio.ServerInterceptor):
         so. Otherwise it returns None.
         """
         self._guarded: dict[str, tuple[Handler, Handler]] = {}
-        """A cache of each gRPC method's most recent handler, with that handler wrapped in the `CallGuard`."""
+        """A cache that maps each gRPC method to its latest handler and the `CallGuard` wrapper of that handler."""
 
     async def intercept_service(
         self,

@@ -5,7 +5,10 @@ MESSAGE_LIMIT = 16 * 1024 * 1024
 LARGE_MESSAGE_LIMIT = 65 * 1024 * 1024
 """Maximum bytes of a gRPC message for services that allow 64 MiB of user data. It adds 1 MiB for other fields."""
 UNLIMITED_GRACE = (2**31 - 1) / 1000
-"""The `connection_age_grace` that gRPC treats as infinite."""
+"""The value in seconds of `connection_age_grace` that gRPC treats as infinite.
+
+With it, running calls are not cut off when their connection reaches its maximum age.
+"""
 ALLOWED_PING_SECONDS = 5
 """Clients that send keepalive pings more often than this are disconnected. Many are set to 10 seconds."""
 MIN_PING_SECONDS = 20

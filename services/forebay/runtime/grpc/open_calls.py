@@ -29,19 +29,21 @@ ADMINISTRATIVE = (
 """The gRPC services and methods that are administrative, and so have their own limit on concurrent calls.
 
 The status methods that the operator polls share that limit. Calls from a tenant, such as a virtual host's user, count
-against the ordinary limits instead, so that a tenant cannot use up the administrative one.
+against the ordinary limits unless the caller is an administrator. This keeps a tenant from using up the administrative
+limit.
 """
 MAX_ADMINISTRATIVE_CALLS = 1000
 MIN_UNARY_CALLS = 200
-"""Number of concurrent unary calls below which a shortage of memory does not reduce their limit.
+"""The lowest value to which a shortage of memory can reduce the limit on concurrent unary calls.
 
 The limit is higher if the open streams leave enough memory for more calls.
 """
 UNARY_SHARE, PRESSURE_SHARE = 0.75, 0.5
-"""Fill levels of a limit on concurrent calls above which the calls are shared equally between tenants.
+"""Fractions of the limit on concurrent calls that are divided equally among tenants.
 
-A tenant is a group of callers, such as a virtual host. `UNARY_SHARE` is the level for unary calls. `PRESSURE_SHARE` is
-the level while the process is near its memory limit.
+Once that fraction is in use, a tenant that already has its share is refused. A tenant is a group of callers, such as a
+virtual host. `UNARY_SHARE` applies to unary calls, except those with an empty tenant. `PRESSURE_SHARE` applies to both
+unary calls and streams while the process is near its memory limit.
 """
 STREAM_CONNECTIONS = 0.8
 """Fraction of a server's connection limit that is available to clients with streaming calls.
@@ -109,7 +111,7 @@ class OpenCall:
     deadline: asyncio.Timeout | None = None
     """The timeout scope around a stream's handler, which `end` expires to interrupt it.
 
-    None once the handler has ended.
+    It is None for a unary call, and while the handler is not running.
     """
     error: ServiceError | None = None
     """The error with which `end` has interrupted this call, or None."""
@@ -188,7 +190,8 @@ class OpenCalls:
     def admit(self, call: OpenCall, kind: CallKind) -> None:
         """Count a call against the concurrency limit of its `kind`, until `release` is called.
 
-        Raises `ResourceExhaustedError` if that limit is already reached.
+        Raises `ResourceExhaustedError` if that limit is reached, if the call's tenant has used up its share of a busy
+        server, or if no further connection may carry a stream.
         """
         self._check(kind, call)
         self._count(kind, call, 1)

@@ -1,4 +1,7 @@
-"""Notices that calls arrive faster than a server accepts them, and finds the tenant that sends the most. No I/O."""
+"""Detects that gRPC calls arrive faster than a server accepts them, and finds the busiest tenant.
+
+A tenant is a group of callers, such as a virtual host. This module does no I/O.
+"""
 
 import time
 from collections import Counter, deque
@@ -12,13 +15,14 @@ from forebay.runtime.grpc.open_calls import RETRY_SECONDS
 SAMPLE_CALLS = 128
 """Number of accepted gRPC calls between two checks for overload.
 
-Each check finds the group of callers, such as a virtual host, that made most of these calls. It may also measure how
-many calls are waiting to be accepted.
+A check may measure how many calls are waiting to be accepted. During an overload, it also finds the group of callers,
+such as a virtual host, that made the most calls since the previous check.
 """
 WINDOW = 10
-"""Factor that sets how far back the server looks for growth in the number of waiting gRPC calls.
+"""Length of the history used to detect overload, as a multiple of the limit on waiting gRPC calls.
 
-For example, if 1,000 calls may wait, a factor of 10 covers the last 10,000 accepted calls.
+For example, if 1,000 calls may wait, a value of 10 looks for growth in the number of waiting calls over the last 10,000
+accepted calls.
 """
 CPU_SHARE, OVERLOADED_CPU_SHARE = 0.005, 0.1
 """Largest fraction of the event loop's CPU time spent on counting the gRPC calls that wait to be accepted.
@@ -64,9 +68,9 @@ class Overload:
         self._accepted = 0
         self._differences = deque([0], maxlen=WINDOW * limit // SAMPLE_CALLS)
         self._has_been_saturated = False
-        """Whether the server may have fallen behind in accepting calls, so that the waiting calls should be counted.
+        """Whether the server may have fallen behind in accepting calls since the waiting calls were last counted.
 
-        It covers the time from the last count until now.
+        If so, they should be counted again.
         """
         self._next_measurement = -inf
         """Earliest reading of the CPU-time clock at which the waiting calls may be counted again."""
@@ -121,9 +125,9 @@ class Overload:
             raise ResourceExhaustedError(self._problem(), reason="TOO_MANY_CALLS", retry_after=RETRY_SECONDS)
 
     def _busiest(self) -> str | None:
-        """Return the tenant, such as a virtual host, that made the most calls in the current sample.
+        """Return the tenant, such as a virtual host, that made the most of the last `SAMPLE_CALLS` calls.
 
-        Returns None if at least as many of the sample's calls were not authorized.
+        Returns None unless that tenant's calls outnumber the unauthorized calls among them.
         """
         unauthorized = SAMPLE_CALLS - self._tenants.total()
         return next((tenant for tenant, count in self._tenants.most_common(1) if count > unauthorized), None)

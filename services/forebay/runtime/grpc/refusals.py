@@ -44,13 +44,13 @@ class Refusals:
         self._latest: dict[str, tuple[float, str]] = {}
 
     def record(self, reason: str, problem: str, peer: str) -> None:
-        """Count a refused gRPC call under its `reason` code, and log a rate-limited warning."""
+        """Count a refused call or connection under its `reason` code, and log a rate-limited warning."""
         self._counts[reason] += 1
         self._latest[reason] = self._clock.monotonic(), problem
         self._logs[reason].warn(reason=reason, problem=problem, peer=peer, total=self._counts[reason])
 
     def degradations(self) -> list[Degradation]:
-        """Return a problem report for each limit that has recently caused a gRPC call to be refused."""
+        """Return a problem report for each limit that has recently caused a refusal and makes the service degraded."""
         since = self._clock.monotonic() - LASTING_SECONDS
         recent = ((reason, problem) for reason, (time, problem) in self._latest.items() if time > since)
         names = self._degradations
@@ -62,7 +62,7 @@ class Refusals:
         yield self.metric("forebay_grpc_refusals", documentation)
 
     def metric(self, name: str, documentation: str) -> Metric:
-        """Return the counts as a counter with the label `reason`."""
+        """Return the numbers of refusals as a Prometheus counter called `name`, with the label `reason`."""
         counts = CounterMetricFamily(name, documentation, labels=["reason"])
         for reason in sorted({*self._counts, *self._degradations}):
             counts.add_metric([reason], self._counts[reason])

@@ -12,7 +12,7 @@ M = TypeVar("M", bound=Message)
 DEFAULT_RECEIVE_LIMIT = 4 << 20
 """Bytes of the largest response that gRPC clients accept unless configured otherwise."""
 BATCH_BYTES = 3 << 20
-"""Maximum total bytes of the list items in one gRPC response.
+"""Maximum total bytes of the list items in one gRPC response, unless a single item is larger.
 
 It is below gRPC's default message limit, to leave room for the other fields of the response.
 """

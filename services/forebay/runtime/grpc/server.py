@@ -31,7 +31,8 @@ memory allows.
 SPARE_PENDING_CALLS = 100
 """Number of gRPC calls that may wait to be accepted in addition to `GrpcSettings.pending_calls`.
 
-One connection may have that many calls waiting by itself, so this margin leaves room for other clients.
+It applies only with `limits_each_connection`. One connection may then have `pending_calls` calls waiting by itself, so
+this margin leaves room for other clients.
 """
 ACCEPT_SECONDS = 60
 """Timeout in seconds for a new connection's handshake.
@@ -51,7 +52,7 @@ class GrpcSettings:
     insecure: bool = False
     """Allows plaintext on non-loopback addresses."""
     reflection: bool = False
-    """Enables gRPC server reflection. If the service has access rules, only callers that match a rule may use it."""
+    """Enables gRPC server reflection. Any access rule that matches a caller also allows that caller to use it."""
     receive_limit: int = MESSAGE_LIMIT
     """Maximum bytes of a request message."""
     send_limit: int = MESSAGE_LIMIT

@@ -113,7 +113,7 @@ def is_from_service(call_error: AioRpcError) -> bool:
 
 
 def read_error_info(error: ServiceError, detail: any_pb2.Any) -> None:
-    """Copy the reason and metadata to the error."""
+    """Copy the reason and metadata of a gRPC `ErrorInfo` error detail to `error`."""
     info = error_details_pb2.ErrorInfo()
     detail.Unpack(info)
     error.reason, error.facts = info.reason, dict(info.metadata)

@@ -28,9 +28,9 @@ UNREAD_SECONDS = 0.5
 COPIES = 2
 """Number of copies that a response takes in memory until the client reads it: one in Python and one in gRPC."""
 MIN_UNREAD = {Pressure.HIGH: 0.2, Pressure.CRITICAL: 0.05}
-"""Fraction of the usable memory that responses which clients have not read may take, by memory pressure level.
+"""Limit on the memory taken by responses that clients have not read, for each level of memory pressure.
 
-If these responses take more, the server closes connections of the clients that are not reading.
+It is a fraction of the usable memory. Above it, the server closes connections of the clients that are not reading.
 """
 
 
@@ -46,7 +46,7 @@ class StreamMonitor:
         self._critical = False
 
     def check_access(self) -> None:
-        """End the streams whose caller the access rules no longer admit, or whose certificate is no longer valid."""
+        """End each open stream whose caller is no longer authorized or no longer has a valid certificate."""
         self._check(self._guard.calls.streams)
 
     def _check(self, calls: Iterable[OpenCall]) -> None:
@@ -59,7 +59,7 @@ class StreamMonitor:
                 call.end(error)
 
     def degradations(self) -> list[Degradation]:
-        """Return a degradation while the process is close to its memory limit."""
+        """Return a `MemoryNearLimit` status problem if the process is close to its memory limit, or else nothing."""
         problem = f"the process uses {PROCESS.resident} bytes, close to its memory limit of {PROCESS.limit}: raise it"
         return [Degradation("MemoryNearLimit", problem)] if self._critical else []
 

@@ -104,9 +104,10 @@ def file_errors(path: Path) -> Iterator[None]:
 
 
 def read_content(descriptor: int) -> tuple[str, int]:
-    """Return the holder and epoch, or `("", 0)` for a new or partially written file.
+    """Read the lease's holder and epoch (fencing token) from the lock file.
 
-    Losing the epoch is harmless, because on one machine the lock alone ensures exclusion.
+    Returns `("", 0)` for a new or partially written file. Losing the epoch is harmless, because on one machine the lock
+    alone ensures exclusion.
     """
     try:
         content = json.loads(os.pread(descriptor, CONTENT_LIMIT, 0))

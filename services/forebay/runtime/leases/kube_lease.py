@@ -55,7 +55,10 @@ class KubeLease:
         return self._epoch(await self._write(found, self._spec(holder, seconds, transitions(found) + 1)))
 
     async def renew(self, holder: str, seconds: float) -> bool:
-        """Update the renewal time, preserving concurrent changes such as annotations. Returns False if it is lost."""
+        """Renew the Kubernetes Lease, and return False if `holder` no longer holds it.
+
+        Concurrent changes to the Lease, such as annotations, are preserved.
+        """
         found = await self._read()
         while found is not None and found.get("spec", {}).get("holderIdentity") == holder:
             spec = {**found["spec"], "renewTime": self._now(), "leaseDurationSeconds": whole_seconds(seconds)}
@@ -72,7 +75,10 @@ class KubeLease:
             self._epoch(await self._write(found, spec))
 
     async def standing(self) -> LeaseStatus:
-        """Return the Lease's holder, epoch and note."""
+        """Read the Kubernetes Lease, and return its holder, its epoch (fencing token) and its note.
+
+        The note is a text that a holder can store in an annotation for later holders.
+        """
         found = await self._read() or {}
         annotations = found.get("metadata", {}).get("annotations") or {}
         return LeaseStatus(

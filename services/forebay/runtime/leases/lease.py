@@ -39,8 +39,8 @@ class LeaseRecord(Protocol):
     async def take(self, holder: str, seconds: float, takeover_delay: float = 0.0) -> int | None:
         """Try to acquire the lease, and return its new epoch, a number that increases with each acquisition.
 
-        Returns None if the lease is held. A lease that has become free is taken only after `takeover_delay` seconds, so
-        that other processes get the first chance.
+        Returns None if it was not acquired. A Kubernetes Lease that has become free is taken only after
+        `takeover_delay` seconds, so that other processes get the first chance. A lock file ignores that delay.
         """
         ...
 
@@ -69,7 +69,10 @@ class LeaseSettings:
     The time is counted from when the holder sent the renewal request. The rest of the duration is a safety margin.
     """
     renewals: int = 6
-    """Number of renewals within the time for which the holder relies on its lease (`seconds * safe_part`)."""
+    """How many times the holder renews its lease in each period of `seconds * safe_part` seconds.
+
+    That period is how long the holder relies on the lease after a renewal.
+    """
     retry: BackoffSettings = field(default_factory=lambda: BackoffSettings(first=1.0, max_delay=5.0))
     """Back-off between attempts to acquire the lease."""
 
@@ -83,10 +86,10 @@ class LeaseDeadline:
         self._end = clock.monotonic()
 
     def extend(self, requested_at: float) -> None:
-        """Extend the lease's local deadline after a renewal.
+        """Extend the time until which the holder may rely on its lease, after a successful renewal.
 
-        It is counted from `requested_at`, the monotonic time of the request, because the lease may have been renewed
-        that early.
+        The new period starts at `requested_at`, the monotonic time at which the renewal was requested. The renewal may
+        have taken effect as early as that.
         """
         self._end = max(self._end, requested_at + self._seconds)
 
@@ -128,7 +131,10 @@ class Lease:
         It is cleared when the lease is acquired again.
         """
         self.takeover_delay = 0.0
-        """Seconds to wait before acquiring a lease that has become free, to let other processes take it first."""
+        """Seconds to wait before acquiring a lease that has become free, to let other processes take it first.
+
+        A lease in a lock file ignores this delay.
+        """
         self._record = record
         self._clock = clock
         self._settings = settings or LeaseSettings()

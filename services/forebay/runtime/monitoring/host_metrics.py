@@ -10,7 +10,11 @@ from forebay.runtime.state import ServiceState
 
 
 def host_metrics(state: ServiceState, revisions: Revisions, stream_limit: int) -> Iterable[Metric]:
-    """Yield the version, readiness, degradations, revision, stream limit, Spill usage and certificate expiry."""
+    """Yield the Prometheus metrics that are common to all services.
+
+    They cover the version, readiness, status problems, applied configuration, limit on gRPC streams, memory use of the
+    Spill (Redis), and certificate expiry.
+    """
     yield InfoMetricFamily(
         "forebay", "Service name and version.", {"service": state.name, "version": version("forebay")}
     )

@@ -22,7 +22,10 @@ class LoopCollector(Collector):
         return self._collect()
 
     def describe(self) -> Iterable[Metric]:
-        """Return nothing, so that registration does not collect from a service that has not started."""
+        """Return no metric descriptions, which keeps Prometheus from calling `collect` at registration.
+
+        The service may not have started at that time.
+        """
         return ()
 
 
@@ -69,7 +72,7 @@ class ColumnMetric(Metric):
         return [Sample(self._sample_name, dict(labels), value) for labels, value in pairs]
 
     def lines(self) -> bytes:
-        """Return the samples as text, which is the same in all exposition formats."""
+        """Return the metric's samples as lines of Prometheus text, which are the same in all exposition formats."""
         name, numbers = self._sample_name, {value: floatToGoString(value) for value in set(self._values)}  # type: ignore[no-untyped-call]
         pairs = zip(self._series.texts, self._values, strict=True)
         return "".join([f"{name}{{{labels}}} {numbers[value]}\n" for labels, value in pairs]).encode()

@@ -10,7 +10,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class LogRate(NamedTuple):
-    """The maximum number of entries per interval."""
+    """A rate limit for logging: at most `entries` log entries in `seconds` seconds."""
 
     entries: int
     seconds: float

@@ -22,7 +22,7 @@ _REMEDY = "close some connections, or raise the limit of open files"
 
 
 def bind(address: Address) -> list[socket.socket]:
-    """Return a listening TCP socket for each IP address of `address.host`, all on the same port.
+    """Return a listening TCP socket for each usable IP address of `address.host`, all on the same port.
 
     The host `::` means all local addresses, whether or not the machine has IPv6. This blocks while it resolves a host
     name. Raises `OSError`.
@@ -67,9 +67,9 @@ async def bind_in_thread(address: Address) -> list[socket.socket]:
 
 
 class Acceptor:
-    """Accepts connections on listening sockets, and passes each to a callback as a plain socket.
+    """Accepts connections on listening sockets, and passes them to a callback as plain sockets.
 
-    It accepts from its creation until it is closed.
+    It accepts from its creation until it is closed. It refuses connections when too many files are open.
     """
 
     def __init__(
@@ -103,7 +103,7 @@ class Acceptor:
         return int(self._listeners[0].getsockname()[1])
 
     def resume(self) -> None:
-        """Start accepting connections again before the current pause ends, because there is room for them."""
+        """End the current pause in accepting connections, if there is one."""
         if self._pause_timer:
             self._pause_timer.cancel()
             self._pause_timer = None

@@ -25,7 +25,10 @@ _demoted: OrderedDict[tuple[Any, ...], None] = OrderedDict()
 
 
 def demote(peer: Sequence[Any] | None) -> None:
-    """Try this socket address last from now on, because it accepted a connection and then did not answer."""
+    """Record a socket address as unresponsive, so that later connection attempts try it last.
+
+    Call this when a handshake or a request to that address has failed or timed out.
+    """
     if peer:
         key = tuple(peer[:2])
         _demoted[key] = None

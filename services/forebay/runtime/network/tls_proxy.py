@@ -15,7 +15,7 @@ from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import listener_context
 
 CHUNK_BYTES = 64 << 10
-"""Bytes copied at a time.
+"""Maximum bytes that the proxy copies between a client and the server in one read.
 
 It also bounds a connection's buffers, so that many slow readers fit in the container's memory limit.
 """

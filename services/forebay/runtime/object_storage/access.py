@@ -63,7 +63,8 @@ class S3Access:
     def is_virtual_host(self, bucket: str) -> bool:
         """Return whether to use virtual-hosted-style URLs, which have the bucket's name in the host name.
 
-        They are not used if the bucket's name contains a dot, because no TLS certificate would match the host name.
+        They are used unless `path_style` is set, the endpoint is an IP address, or the bucket's name contains a dot.
+        With a dot, no TLS certificate would match the host name.
         """
         host = urlsplit(self.endpoint).hostname or ""
         is_address = ":" in host or host.replace(".", "").isdigit()

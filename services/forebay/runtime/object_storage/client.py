@@ -116,8 +116,8 @@ def _retry_config(retries: int) -> "RetryConfig":
 def confirm_empty_listing(store: "Bucket", prefix: str, action: str) -> None:
     """Check that an empty listing really came from object storage, by requesting an object that cannot exist.
 
-    A web server that answers every path with a page looks like an empty bucket to obstore. Raises `StorageError` if the
-    request succeeds.
+    A web server that answers every path with a page looks like an empty bucket to obstore. Raises `StorageError` unless
+    the server answers that the object is missing or that access is forbidden.
     """
     try:
         with converted(action):

@@ -108,7 +108,11 @@ def identity_variables(uri: str) -> dict[str, str]:
 
 
 def check_credentials(uri: str, environment: Mapping[str, str]) -> None:
-    """Raise `ValueError` unless the variables select one kind of credential. This reads no file."""
+    """Check that the environment variables specify credentials for an Azure or Google Cloud `uri`.
+
+    Raises `ValueError` if they specify none, name an invalid credential source, or select workload identity as well as
+    a secret. This reads no file.
+    """
     environment = _as_meant(environment)
     if is_azure(uri):
         source = AZURE_SOURCE

@@ -65,7 +65,10 @@ class StorageError(ForebayError, OSError):
     """An operation on object storage failed."""
 
     status = 0
-    """The HTTP status, or 0 without an answer."""
+    """The HTTP status of the storage server's error response, or 0 if the failure has no such status.
+
+    Azure's `BlobAlreadyExists` is reported as 412, the status that S3 uses for a failed conditional write.
+    """
 
 
 @contextmanager
@@ -87,7 +90,8 @@ def converted(action: str) -> Iterator[None]:
 def delta_problem(text: str, action: str) -> str:
     """Turn the text of a deltalake error into a message for the user.
 
-    Any Azure shared access signature (SAS) in the text is hidden, and a remedy is added if one is known.
+    Any Azure shared access signature (SAS) in the text is hidden. For a failed request to Azure or Google Cloud, the
+    message also suggests a remedy.
     """
     text = _without_signature(text)
     if _cloud(action) and ("Error performing" in text or _NO_TOKEN.search(text)):

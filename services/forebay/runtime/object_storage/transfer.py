@@ -1,4 +1,4 @@
-"""Uploads and downloads a large object in parts, each of which is retried on its own. Everything blocks."""
+"""Uploads and downloads a large object in parts, each of which is retried on its own. All I/O is blocking."""
 
 import io
 from contextlib import suppress

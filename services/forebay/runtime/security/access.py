@@ -44,10 +44,11 @@ class Caller:
 
 
 def is_unlisted_client(principal: str, namespace: str, clients: Collection[str]) -> bool:
-    """Return whether a certificate name is that of a client in `namespace` which `clients` does not list.
+    """Return whether the certificate name `principal` belongs to a client that is missing from `clients`.
 
-    This concerns only names of the form that the operator issues for the entries of `spec.clients`. The client
-    `kubectl` never counts as unlisted. Neither do Shovels and jobs, whose certificate names have one more DNS label.
+    This concerns only names of the form that the operator issues for the `spec.clients` entries in `namespace`. The
+    client `kubectl` never counts as unlisted. Neither do Shovels and jobs, whose certificate names have one more DNS
+    label.
     """
     client, _, domain = principal.partition(".")
     return domain == namespace + CLIENT_DOMAIN and client != KUBECTL and client not in clients
@@ -81,10 +82,10 @@ class Authorizer:
     def __init__(
         self, rules: Callable[[], Sequence["AccessRule"]], operator: str = "", watched: Collection[str] = ()
     ) -> None:
-        """Create an authorizer. `rules` returns the access rules, and is called for each gRPC call.
+        """Create an authorizer. `rules` returns the access rules, and is called whenever they are needed.
 
         Changes to the rules therefore apply immediately. `operator` is a glob that matches the operator's certificate
-        name. The operator may always call ConfigService, and the status methods listed in `watched`.
+        name. The operator needs no rule to call ConfigService, or the status methods listed in `watched`.
         """
         self.proxy = ""
         """Certificate name of the pods that are trusted to forward a client's call and state who that client is."""
@@ -160,7 +161,8 @@ class Authorizer:
     def allowed(self, caller: Caller, method: str, service: str) -> bool:
         """Return whether the service's access rules allow the caller to call a gRPC method.
 
-        If there are no rules, every method is allowed except those reserved for the operator.
+        The operator needs no rule for ConfigService and the status methods that it polls. If there are no rules, other
+        callers may call every method except those reserved for the operator.
         """
         if (service == CONFIG or method in self._watched) and self.is_operator(caller):
             return True

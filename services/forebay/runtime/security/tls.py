@@ -128,9 +128,9 @@ class SocketTls:
         self._cached: tuple[Certificates, ssl.SSLContext] | None = None
 
     def context(self) -> ssl.SSLContext:
-        """Return a TLS context with the newest certificates, which verifies the other side's certificate.
+        """Return a TLS context with the newest valid certificates, which verifies the other side's certificate.
 
-        Raises `OSError` if the certificate files have become unusable.
+        Raises `OSError` if the context has to be built and the certificate files have become unusable.
         """
         self._directory.refresh()
         current, directory = self._directory.current, self._directory.path
