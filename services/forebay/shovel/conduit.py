@@ -75,7 +75,8 @@ async def open_subscription(spec: ConduitSource, location: Location, _: str) -> 
 class SampleWriter:
     """A shovel destination that publishes messages as reliable conduit samples.
 
-    A message counts as delivered once a subscription has received it.
+    A message counts as delivered once a subscription has received it. With `durable`, a durable subscription must have
+    stored it.
     """
 
     def __init__(self, publisher: Publisher, *, durable: bool = False, skip_suspended: bool = False) -> None:

@@ -1,4 +1,8 @@
-"""Publishes undeliverable messages in a separate task, so that a blocked dead-letter destination stops nothing else."""
+"""Publishes a shovel's undeliverable messages to its dead-letter destination, in a separate task.
+
+If the source is a Store, other messages keep moving while that destination is blocked. With a Router as the source,
+they move until about one batch of dead letters is waiting. With a conduit subscription, they wait.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -14,9 +18,10 @@ SLOW_SECONDS = 2.0
 """Time without a confirm after which the dead-letter destination counts as blocked."""
 CHECK_SECONDS = 0.2
 REREAD_MESSAGES_PER_SECOND, REREAD_BYTES_PER_SECOND = 2000, 4 << 20
-"""Maximum average rate at which the source redelivers undeliverable messages that did not fit in memory.
+"""Limits on the average rate at which a shovel reads skipped messages from its source again.
 
-It is limited because reading them again delays other messages.
+The shovel skips undeliverable messages when they cannot be dead-lettered yet and do not fit in memory. The rate is
+limited because reading them again delays other messages.
 """
 
 
@@ -24,8 +29,8 @@ class DeadLetters:
     """Publishes a shovel's undeliverable messages to its dead-letter destination.
 
     The messages stay unacknowledged at the source until that destination has confirmed them. About one batch of them is
-    kept in memory. When memory is full, further ones are skipped if the source can redeliver them later. Otherwise the
-    shovel waits. Each connection to the source has its own instance.
+    kept in memory, and the shovel waits for room for further ones. It skips them instead if that destination is slow or
+    failing and the source can redeliver them later. Each connection to the source has its own instance.
     """
 
     def __init__(
@@ -56,10 +61,11 @@ class DeadLetters:
         """
 
     async def add(self, undeliverable: Sequence[tuple[Envelope, str]]) -> None:
-        """Queue undeliverable messages for the dead-letter destination.
+        """Queue undeliverable messages for the dead-letter destination, waiting for room if necessary.
 
-        Some sources can acknowledge messages only in order. For such a source, this method also waits until the
-        dead-letter destination has confirmed the messages.
+        They are skipped instead if there is no room, that destination is slow or failing, and the source can redeliver
+        them. If the source's acknowledgements are cumulative, this method also waits until the queued messages are
+        confirmed.
         """
         source = self._source
         self._progress.dead_letters_waiting += len(undeliverable)
@@ -135,7 +141,10 @@ class DeadLetters:
 
 
 def dead_letter(envelope: Envelope, reason: str, shovel: str) -> Envelope:
-    """Return a copy of a message that does not expire, with headers that say why and where it was undeliverable."""
+    """Return a copy of an undeliverable message for publishing to the dead-letter destination.
+
+    The copy does not expire, and has headers that say why and where the message was undeliverable.
+    """
     message = envelope.message
     # Only a message that has been a dead letter before can be in a cycle of them. Any other must get through, whatever
     # count its publisher gave it, or it would block the dead letters behind it.

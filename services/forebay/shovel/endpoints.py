@@ -20,9 +20,10 @@ To deduplicate them, a destination Store must be able to remember that many sepa
 BATCH_BYTES = 1 << 20
 """Size in bytes at which no more messages are added to a batch. The last message may take the batch over it."""
 FIRST_HOP = Message(headers={HOPS_HEADER: "1"}).SerializeToString()
-"""Encoded header that sets the hop count to 1.
+"""A serialized message fragment that sets the hop-count header to 1.
 
-It is appended to a serialized message that has not passed a Shovel before.
+The hop count is the number of Shovels that a message has passed. The fragment is appended to a serialized message that
+has not passed a Shovel before.
 """
 
 
@@ -99,7 +100,8 @@ class Envelope(NamedTuple):
     hops: int = 0
     """Number of Shovels that the message had passed before it reached this Shovel.
 
-    The message's hop-count header is one higher, because it already includes this Shovel.
+    The message's hop-count header is one higher, because it already includes this Shovel. When a message becomes a dead
+    letter for the first time, this field is reset to 0, but the header is not.
     """
     expiry: Expiry | None = None
 
@@ -139,7 +141,8 @@ class Outcome:
 class Source(Protocol):
     """The interface of a connection from which a shovel reads messages.
 
-    After a `ForebayError`, the shovel closes the connection, and the source redelivers the unacknowledged messages.
+    After an error other than `ReconnectingError`, the shovel closes the connection and opens a new one. A Store or a
+    conduit subscription then redelivers the unacknowledged messages.
     """
 
     cumulative: bool = False
@@ -170,7 +173,10 @@ class Source(Protocol):
         return
 
     async def backlog(self) -> int:
-        """Count the unacknowledged messages, including those that were read. May raise `ReconnectingError`."""
+        """Return the number of unacknowledged messages at the source, including those that the shovel has read.
+
+        May raise `ReconnectingError`.
+        """
         ...
 
 

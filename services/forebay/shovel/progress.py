@@ -63,7 +63,7 @@ class Progress:
         self.destination = EndpointHealth("destination", clock)
         self.dead_letter = EndpointHealth("deadLetter", clock)
         self.connected = False
-        """Whether the shovel has had a response from its source since its current configuration was applied."""
+        """Whether the source has proved to work since the shovel last started moving messages."""
         self.delivered = 0
         self.duplicates = 0
         self.dead_lettered = 0
@@ -116,7 +116,10 @@ class Progress:
             self._marks.popleft()
 
     def count_dead_letters(self, count: int, reason: str) -> None:
-        """Count and log confirmed dead letters. `reason` is that of the last."""
+        """Count and log `count` messages that the dead-letter destination has confirmed.
+
+        `reason` says why the last of them was undeliverable.
+        """
         self.dead_lettered += count
         self.dead_letters_waiting -= count
         self.dead_letter_reason, self.dead_lettered_at = reason[:MAX_PROBLEM_LENGTH], self._clock.monotonic()

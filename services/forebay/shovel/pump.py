@@ -127,7 +127,7 @@ class Pump:
         return min((since for since in times if since is not None), default=None)
 
     def stop(self) -> None:
-        """Stop moving messages. `run` returns once the current batch has been acknowledged at the source."""
+        """Stop moving messages. `run` returns once it has finished with the current batch."""
         self._stopping.set()
 
     def give_up(self) -> bool:

@@ -14,7 +14,10 @@ from forebay.util.plurals import Count
 
 PREFIX = "forebay_shovel"
 STALL_SECONDS = 60.0
-"""Seconds without a confirm or an error from the destination after which the shovel is reported as degraded."""
+"""Seconds that a shovel may wait for a confirm before it reports itself as degraded.
+
+This applies only while its destinations report no error that would explain the wait.
+"""
 DEAD_LETTER_SECONDS = 900.0
 """Seconds for which a shovel reports itself as degraded after a message was dead-lettered or has expired."""
 

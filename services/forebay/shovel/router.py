@@ -39,7 +39,10 @@ _STOPPING = Failure(DROP_SHUTDOWN, "the shovel is stopping")
 
 
 def as_text(value: FieldValue) -> str:
-    """Convert a field to a header: text as it is, bytes as base64, and anything else as JSON."""
+    """Convert the value of a Router message's field to text, for use as a header value.
+
+    Strings are unchanged, bytes become base64, and other values become JSON.
+    """
     if isinstance(value, bytes):
         return b64encode(value).decode()
     return value if isinstance(value, str) else json.dumps(value)
@@ -200,7 +203,7 @@ async def _refuse(thread: Thread, message: router.Message) -> None:
 async def open_recipient(spec: RouterDestination, location: Location, shovel: str) -> AsyncIterator[ThreadWriter]:
     """Connect to a Router, and yield a shovel destination that sends messages through it.
 
-    The shovel sends from a Router thread (a named message endpoint) that has the shovel's name.
+    The shovel sends from a Router thread (a named message endpoint). The argument `shovel` is that thread's name.
     """
     async with Process.connect(location.address, shovel, tls=location.tls, settings=SETTINGS) as process:
         yield ThreadWriter(process, await process.thread(shovel, _refuse, manual_ack=True), spec)

@@ -1,6 +1,6 @@
 """Delivers message batches to one destination of a shovel, with retries.
 
-Messages that have expired or cannot be delivered are handed back to the caller.
+Expired messages are handed back to the caller. On request, so are messages that cannot be delivered.
 """
 
 from collections.abc import Callable, Sequence

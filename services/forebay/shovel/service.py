@@ -32,7 +32,7 @@ SERVICE = pb.DESCRIPTOR.services_by_name["ShovelService"].full_name
 FINISH_SECONDS = 5.0
 """Seconds that a stopping shovel waits for the destination to confirm the current message batch.
 
-Messages that are still unconfirmed after that are redelivered by the source.
+Messages that are still unconfirmed after that are not acknowledged at the source.
 """
 ACKNOWLEDGE_SECONDS = 3.0
 """Extra seconds that a stopping shovel gets if its last batch is not finished after `FINISH_SECONDS`.
@@ -40,7 +40,10 @@ ACKNOWLEDGE_SECONDS = 3.0
 It uses them to acknowledge the messages that the destination has confirmed.
 """
 CERTIFICATES = "certificates"
-"""Subdirectory for the certificates of remote Stores, which clients read from files."""
+"""Subdirectory of the shovel's data directory that holds client certificates for remote Stores.
+
+The certificates are written there because the Store client reads them from files.
+"""
 
 
 def opener(spec: api.Endpoint, clock: Clock) -> Callable[..., Any]:
@@ -190,7 +193,7 @@ class ShovelService(BaseService[Shovel, Selection]):
         return list(reporting.degradations(self._applied, self.progress, self._clock.monotonic(), busy_since))
 
     def warnings(self) -> Sequence[Degradation]:
-        """Return a warning if the shovel lags behind its source, unless a failing destination already explains that."""
+        """Return a warning if the shovel lags behind its source although it is running and no endpoint is failing."""
         if self._applied is None or any(found.reason == "DestinationFailing" for found in self.degradations()):
             return ()
         return list(reporting.warnings(self._applied, self.progress))

@@ -51,7 +51,7 @@ queue can redeliver.
 CREDIT_BYTES = 2 * BATCH_BYTES
 """The byte limit for flow control: how far the Store may send ahead of what the shovel has finished reading."""
 POSITION_BITS = 22
-"""Number of low bits of a message's queue position that go into the number by which it is deduplicated.
+"""Number of low bits of a message's deduplication number that are taken from its position in the queue.
 
 The upper bits of that number are the time at which the Store received the message. The remaining bits of the position
 become part of the name of the deduplication sequence (`Stream.name`).
@@ -60,7 +60,7 @@ _POSITION_MASK = (1 << POSITION_BITS) - 1
 ZERO_TTL_MS = 1000
 """Milliseconds within which a message with a TTL of 0 must be delivered. A Store allows the same time."""
 CLOSE_SECONDS = 3.0
-"""Time for the Store to commit the last settlements and end the stream."""
+"""Seconds that a closing shovel waits for the Store to commit its last acks and requeues and end the stream."""
 
 
 class StreamingStore(Store):
@@ -93,9 +93,9 @@ class QueueReader(Source):
         """
         self._queue_ttl: int | None = None
         self._queue_ttl_from = 0
-        """The queue's current TTL applies to messages that the Store received at or after this time, in milliseconds.
+        """The Store's time, in milliseconds, from which the queue's current TTL applies to arriving messages.
 
-        An older message keeps the TTL under which it arrived.
+        A message that the Store received earlier keeps the TTL under which it arrived.
         """
         self._stores_transients = False
         self._update(queue)
@@ -273,7 +273,7 @@ class QueueReader(Source):
             await cancel_and_wait(writing)
 
     async def close(self) -> None:
-        """Send the remaining acks and requeues to the Store, and wait until it has ended the Consume stream."""
+        """Send the remaining acks and requeues to the Store, and wait up to `CLOSE_SECONDS` for the stream to end."""
         self._closing = True
         self._due.set()
         with suppress(asyncio.QueueEmpty):
@@ -286,7 +286,7 @@ class QueueReader(Source):
 
 @asynccontextmanager
 async def open_queue(spec: StoreSource, location: Location, shovel: str, *, clock: Clock) -> AsyncIterator[QueueReader]:
-    """Become the exclusive consumer of a queue."""
+    """Connect to a Store, and yield a shovel source that is the exclusive consumer of the queue `spec.queue`."""
     async with StreamingStore.connect(*location) as store:
         reader = QueueReader(store, await store.queue(spec.queue), shovel, clock)
         try:
