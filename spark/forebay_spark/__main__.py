@@ -62,7 +62,7 @@ class Job(Protocol):
 
 
 def load_job(name: str) -> Job:
-    """Import the job with the given name in `JOBS`."""
+    """Import and return the module of the Spark job `name`, which is a key of `JOBS`."""
     return importlib.import_module(f"forebay_spark.jobs.{JOBS[name]}")
 
 

@@ -11,7 +11,7 @@ class JobError(ForebayError):
 
 
 class BusyError(JobError):
-    """Another run is writing to the same directory."""
+    """A job cannot continue because another writer is changing the same location, or because its lock expired."""
 
 
 class AbortedError(JobError):
@@ -27,7 +27,7 @@ class SparkFailedError(JobError):
 
 
 class SparkCancelledError(SparkFailedError):
-    """A Spark job was cancelled. Callers must not repeat its work or continue in another way."""
+    """A Spark job was cancelled. Callers must neither retry it nor fall back to doing its work another way."""
 
 
 class UnsharedPathError(JobError):

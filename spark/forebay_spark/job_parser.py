@@ -1,4 +1,4 @@
-"""Adds the declared options of a job to its parser."""
+"""Adds a Spark job's command-line options, as defined in `forebay.util.spark_options`, to its argument parser."""
 
 from argparse import ArgumentParser
 from collections.abc import Callable, Iterable

@@ -11,9 +11,9 @@ from forebay_spark.connector.ranges import LEVEL_POSITIONS
 
 TIMESTAMP = pa.timestamp("us", "UTC")
 LEVEL_BITS = LEVEL_POSITIONS.bit_length() - 1
-"""Number of low bits of a message's queue position that number it within its priority level.
+"""Number of low bits in a message's queue position that hold its offset within its priority level.
 
-The higher bits are the rank of that level.
+The higher bits hold the rank of that priority level.
 """
 PARTITION_COLUMNS = ("queue", "date")
 """Names of the partition columns. Their values are in the directory names, and are not stored in the files."""
@@ -27,7 +27,7 @@ PARQUET_FILE_SCHEMA = pa.schema(
         ("body", pa.binary()),
     ]
 )
-"""The columns in the files of the format `parquet`."""
+"""The Arrow schema of the data files in an archive of plain Parquet files (the format `parquet`)."""
 TABLE_SCHEMA = pa.schema(
     [
         ("queue", pa.string()),
@@ -117,12 +117,12 @@ def _stored_name(schema: pa.Schema, name: str, kind: pa.DataType) -> str:
 
 
 def file_schema(table_schema: pa.Schema) -> pa.Schema:
-    """Return the columns of a table that are stored in its files."""
+    """Return the schema of a table's data files, which is the table's schema without the partition columns."""
     return pa.schema([field for field in table_schema if field.name not in PARTITION_COLUMNS])
 
 
 def nullable(kind: pa.DataType) -> pa.DataType:
-    """Return a type without the NOT NULL attributes and comments of its fields."""
+    """Return an Arrow type with all of its nested fields made nullable, and their comments removed."""
     if pa.types.is_struct(kind):
         return pa.struct([(field.name, nullable(field.type)) for field in kind])
     if pa.types.is_map(kind):
@@ -133,8 +133,8 @@ def nullable(kind: pa.DataType) -> pa.DataType:
 def holds(stored: pa.DataType, wanted: pa.DataType) -> bool:
     """Return whether a table column of the Arrow type `stored` can be used as the type `wanted`.
 
-    The types must be equal, with two exceptions: `stored` may have extra struct fields, and the memory layouts may
-    differ.
+    `stored` may have extra struct fields. The order and nullability of fields do not matter, and `stored` may use the
+    large or view layout for strings and binary values.
     """
     if pa.types.is_struct(stored) and pa.types.is_struct(wanted):
         members = {field.name: field.type for field in stored}
@@ -175,11 +175,11 @@ def conform_array(values: pa.Array, kind: pa.DataType) -> pa.Array:
 
 
 def with_columns(rows: pa.RecordBatch, columns: Mapping[str, pa.Array]) -> pa.RecordBatch:
-    """Replace or append columns."""
+    """Return the record batch with `columns` added. They replace any existing columns of the same name."""
     return pa.record_batch({**dict(zip(rows.schema.names, rows.columns, strict=True)), **columns})
 
 
 def utc_dates(times: pa.Array) -> pa.Array:
-    """Return the dates of timestamps or dates."""
+    """Convert an Arrow array of timestamps or dates to an array of UTC dates."""
     # Dropping the time zone first makes the conversion independent of the time zone database.
     return (times.cast(pa.timestamp("us")) if times.type == TIMESTAMP else times).cast(pa.date32())

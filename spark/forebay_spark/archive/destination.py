@@ -1,4 +1,4 @@
-"""The parts that both archive formats share: the write destination, and the interfaces for commits."""
+"""What Delta and plain Parquet archives share: the write destination, and the interfaces for commits."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
@@ -53,16 +53,19 @@ class Destination:
 
     @classmethod
     def open(cls, root: Location, spark: "SparkSession | None") -> Self:
-        """Open the storage at a location.
+        """Open the storage at `root`, and return the destination for writing an archive there.
 
-        Without a session, tasks run in this process. Raises as `open_storage` does.
+        Without a Spark session, tasks run in this process. Raises `OptionError` or `StorageError`.
         """
         storage = open_storage(spark, root, commits=True)
         return cls(root, storage, SparkRunner(spark) if spark else run_here, spark=spark)
 
     @property
     def cores(self) -> int:
-        """The number of tasks that can run at once now. Raises as `SparkRunner` does."""
+        """The number of tasks that can currently run in parallel; 1 without Spark.
+
+        Raises `SparkFailedError`, `SparkCancelledError` or `SparkStoppedError`.
+        """
         if not self.spark:
             return 1
         with task_errors(self.spark):
@@ -74,7 +77,10 @@ class Destination:
             self.evaluators.get(self.spark, rules)
 
     def run_rows(self, rules: TableRows | None, tasks: Sequence[RowTask[T]]) -> list[T]:
-        """Run tasks that write rows. They run as a DataFrame if the table has SQL expressions to evaluate."""
+        """Run tasks that write table rows, and return their results.
+
+        If the table has computed columns or constraints, the rows pass through a Spark DataFrame that evaluates them.
+        """
         return self.evaluators.get(self.spark, rules)(tasks) if rules and rules.needs_sql else self.run_tasks(tasks)
 
     def table_target(self, queue: str) -> Target:
@@ -85,7 +91,7 @@ class Destination:
         return Target(self.arrow_files(), QueueLayout(self.root, queue).table_data, by_date=True)
 
     def arrow_files(self) -> ArrowFiles:
-        """Return the file system for tasks, with current credentials."""
+        """Return the file system through which tasks access the archive's files, with current credentials."""
         return self.driver_files or arrow_files(self.root, self.spark)
 
     def merge(self, task: MergeTask) -> DataFile:
@@ -106,7 +112,10 @@ class Ledger(Protocol):
         """The record of how far this queue is archived, as last loaded or committed."""
 
     def refresh(self) -> None:
-        """Repair the commits that other engines have undone, and record any lost messages in `progress`."""
+        """Check for commits that other engines have undone, if such a check is due.
+
+        Overwritten commits are repeated, and lost messages are recorded in `progress`.
+        """
 
     def rules(self) -> TableRows | None:
         """Return the settings for converting messages to table rows in the next commit.
@@ -123,8 +132,8 @@ class Ledger(Protocol):
     def commit(self, progress: Progress, files: Sequence[DataFile] = ()) -> None:
         """Add data files to the archive, and record how far the queue is now archived.
 
-        Both changes are made atomically and durably. Raises `BusyError` if another run of the job has committed
-        meanwhile.
+        Both changes are made atomically and durably. Raises `BusyError` if another run of the job has committed for
+        this queue meanwhile.
         """
 
     def compact(self, count: Count) -> None:
@@ -142,9 +151,9 @@ class Archive(Protocol):
         """
 
     def begin_round(self, sources: Collection[Source], seconds: float) -> None:
-        """Start a pass over the queues: the next commit waits up to `seconds` for a batch from each one.
+        """Start a pass over the queues. This call does not block.
 
-        This call does not block.
+        In a Delta table, the next commit waits up to `seconds` for a batch from each of `sources`.
         """
 
     def end_turn(self, source: Source) -> None:

@@ -23,7 +23,7 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles
 
 ROW_GROUP_BYTES = 32 << 20
-"""Maximum bytes of uncompressed rows that a task buffers, for all dates together."""
+"""Bytes of uncompressed rows, for all dates together, at which a task writes out its buffers."""
 MAX_OPEN_FILES = 16
 MAX_BATCH_ROWS = 8192
 FOOTER_READERS = 8
@@ -34,7 +34,10 @@ _HEADER_COLUMNS = ("headers.key_value.key", "headers.key_value.value")
 
 @dataclass(frozen=True)
 class Target:
-    """The directory to which tasks write. Each file gets a new name, so a repeated task overwrites nothing."""
+    """The directory in which tasks write new Parquet files.
+
+    Each file gets a unique name, so a retried task overwrites nothing.
+    """
 
     files: ArrowFiles
     directory: Location
@@ -48,7 +51,7 @@ class Target:
 
 
 class WrittenFile(NamedTuple):
-    """A task's report of a file that it has written."""
+    """The location, partition date and row count of a Parquet file that a task has written."""
 
     location: Location
     date: date
@@ -71,9 +74,9 @@ class DataFile(NamedTuple):
 
 
 class FileWriter:
-    """Writes rows to separate files for each date, in the order given.
+    """A context manager that writes rows to Parquet files, with separate files for each date.
 
-    `written` lists the files after the `with` block.
+    Rows keep the order in which they were given. After the `with` block, the attribute `written` lists the files.
     """
 
     def __init__(self, target: Target, max_file_bytes: float = float("inf")) -> None:
@@ -114,7 +117,10 @@ class FileWriter:
             start += count
 
     def close_files(self) -> None:
-        """Complete the current files. Later rows go to new ones, and may have other columns. Raises `OSError`."""
+        """Flush and close the open Parquet files. Raises `OSError`.
+
+        Later rows go to new files, and may have other columns.
+        """
         self._flush()
         for day in list(self._open):
             self._close(day)

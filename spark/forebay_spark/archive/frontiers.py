@@ -38,7 +38,7 @@ class Frontier(NamedTuple):
     store: str
     queue: str
     complete_until: float
-    """The time before which all received messages are in the table."""
+    """A Unix time such that all messages that the queue received before it are in the table."""
     due: float
     """The deadline by which a working archive job will report on this queue again.
 
@@ -69,9 +69,9 @@ class Frontier(NamedTuple):
 
 
 def read_frontiers(storage: Storage, root: Location) -> Iterator[Frontier]:
-    """Yield one record per archived queue, which says up to which receive time the queue is in the table.
+    """Yield the stored records that say up to which receive time each queue is in the table.
 
-    Raises `OSError`.
+    Damaged records are skipped. Raises `OSError`.
     """
     for file in storage.files(root / DIRECTORY):
         if file.location.path.match("[!._]*.json") and (frontier := _read(storage, file.location)):
@@ -104,7 +104,8 @@ class FrontierWriter:
         """Extend the deadline until which streaming readers wait for this queue to be archived.
 
         Call this before archiving a batch. The deadline may have passed during an outage, and this makes readers wait
-        again.
+        again. Nothing is written within `HEARTBEAT_SECONDS` of the last write, or after `MAX_ATTEMPTS` extensions
+        without progress.
         """
         if self._attempts < MAX_ATTEMPTS and self._needs_heartbeat():
             self._write(self._complete_until, self._attempts + 1)
@@ -112,7 +113,8 @@ class FrontierWriter:
     def note_commit(self) -> None:
         """Postpone the deadline until which streaming queries wait for this queue to be archived.
 
-        Call this after each commit, so that the queries keep waiting while the job works through a long backlog.
+        Call this after each commit, so that the queries keep waiting while the job works through a long backlog. While
+        commits keep succeeding, the deadline is postponed about once per `HEARTBEAT_SECONDS`.
         """
         if self._attempts or self._needs_heartbeat():
             self._write(self._complete_until, 0)

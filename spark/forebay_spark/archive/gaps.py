@@ -25,7 +25,7 @@ class Cause(StrEnum):
 
 @dataclass(frozen=True)
 class Gap:
-    """A record of messages that were found to be missing from the archive at one time."""
+    """A record of messages, or of a change to the table, that were found to be missing from the archive."""
 
     found_at: datetime
     """The time at which the gap was found, in whole seconds."""
@@ -44,7 +44,8 @@ class Gap:
     cause: str = ""
     """How another Delta writer caused the loss, as a `Cause` value.
 
-    It is empty if the messages were instead removed from their queue before they could be archived.
+    It is empty if the messages were lost from their queue before they could be archived. It is also empty in a record
+    that was merged from several older ones.
     """
     version: int = 0
     """The Delta table version involved in the loss: the overwritten commit, or the RESTORE commit."""
@@ -106,7 +107,7 @@ def append_gap(gaps: Sequence[Gap], gap: Gap, cleared: int) -> tuple[Gap, ...]:
     """Number a new gap (a record of missing messages), and return `gaps` with it appended.
 
     If that makes more than `MAX_GAPS`, two of the oldest gaps are merged into one. The user has dismissed the gaps
-    numbered up to `cleared`, and these are never merged with a later gap.
+    numbered up to `cleared`. A dismissed gap is never merged with one that is not dismissed.
     """
     result = [*gaps, replace(gap, number=gaps[-1].number + 1 if gaps else 1)]
     if len(result) > MAX_GAPS:

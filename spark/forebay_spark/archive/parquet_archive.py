@@ -49,16 +49,19 @@ class ParquetArchive:
     found_gaps = ()
 
     def __init__(self, destination: Destination, *, fenced: bool) -> None:
-        """Create the archive object.
+        """Create the object that writes a Parquet archive at `destination`.
 
-        `fenced` says whether the storage supports conditional writes. Without them, only the lock keeps other runs from
-        writing.
+        `fenced` says whether the storage supports conditional writes. Without them, only each queue's lock keeps other
+        runs of the job from writing.
         """
         self._destination = destination
         self._fenced = fenced
 
     def begin_round(self, sources: Collection[Source], seconds: float) -> None:
-        """Do nothing: each queue commits by itself."""
+        """Do nothing, because a Parquet archive commits each queue separately.
+
+        In a Delta table, this call makes the next commit wait for a batch from each of `sources`.
+        """
 
     def end_turn(self, source: Source) -> None:
         """Do nothing, because a Parquet archive commits each queue separately.
@@ -82,7 +85,7 @@ class ParquetArchive:
             yield ledger
 
     def maintain(self, count: Count, stopping: Callable[[], bool]) -> None:
-        """Do nothing: each queue's files are merged under its own lock."""
+        """Do nothing. In a Parquet archive, `ParquetLedger.compact` merges a queue's files under that queue's lock."""
 
 
 class ParquetLedger:
@@ -127,7 +130,7 @@ class ParquetLedger:
             storage.delete(file.location)
 
     def refresh(self) -> None:
-        """Do nothing: no other engine writes this format."""
+        """Do nothing, because no other engine writes to a Parquet archive, so there are no undone commits to detect."""
 
     def rules(self) -> None:
         """Return None: in the format `parquet`, no columns are parsed from message bodies."""
@@ -137,7 +140,10 @@ class ParquetLedger:
         return Target(self._destination.arrow_files(), self._layout.staging, by_date=False)
 
     def check_current(self) -> None:
-        """Raise `ConflictError` if another job has changed the file that records how far the queue is archived."""
+        """Raise `ConflictError` if another job has changed the file that records how far the queue is archived.
+
+        Nothing is checked if the storage does not support conditional writes.
+        """
         if self._fenced and self._storage.version(self._layout.progress) != self._version:
             raise ConflictError.at(self._layout.progress)
 

@@ -14,7 +14,7 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import FileInfo
 
 PartNumber = tuple[int, int]
-"""The number of a file: its batch number, and its index within the batch."""
+"""Identifies an archive's Parquet file: the number of its batch of messages, and its index in that batch."""
 
 SMALL_FRACTION = 4
 """A file is small enough to merge if it is below the target file size divided by this number.

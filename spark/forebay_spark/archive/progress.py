@@ -26,9 +26,9 @@ It starts with an underscore so that Parquet readers skip it.
 QUEUE_PREFIX = "queue="
 DATE_PREFIX = "date="
 CONVERTED = "delta"
-"""The `version` value that marks a queue's progress file once its Parquet archive became a Delta table.
+"""The `version` value in a queue's progress file after its Parquet archive was converted to a Delta table.
 
-When a Forebay release of any age sees this value, it refuses to write plain Parquet files to the archive.
+All Forebay releases, old and new, refuse to write plain Parquet files to an archive that has this value.
 """
 MAX_URI_IN_CLAIM = 200
 _MOVED_FILE = re.compile(r"(date=[0-9-]+/)?part-[0-9a-z-]+\.parquet")
@@ -113,7 +113,8 @@ class Progress:
     claim: str
     """The name under which the archive job claims (reserves) the queue in the Store.
 
-    While the job holds the claim, nobody else can remove messages from the queue.
+    While the job holds the claim, no other client can consume or purge the queue. The queue's own TTL and length limits
+    still remove messages.
     """
     batch: int = 0
     """Number of the last committed batch. The first is 1."""
@@ -126,7 +127,7 @@ class Progress:
     revision: str = ""
     """A random ID that changes each time a Parquet archive's progress file is written.
 
-    It is empty in files that earlier Forebay releases wrote.
+    It is empty in a Delta table's records, and in files that earlier Forebay releases wrote.
     """
     moves: tuple[Move, ...] = ()
     """The files that still have to be moved from the staging directory to the data directory.
@@ -141,8 +142,8 @@ class Progress:
     includes_replays: bool = False
     """Whether the job archived replayed messages in its last batch, rather than skipping them.
 
-    Replayed messages are those that were published again from this archive. Streaming queries that read directly from
-    the queue follow this setting, so that they return the same messages as the archive.
+    Replayed messages are those that were published again from this archive. The data source `forebay.table` follows
+    this setting when it reads directly from the queue, so that it returns the same messages as the archive.
     """
 
     @classmethod
@@ -212,9 +213,9 @@ class Progress:
 
 
 def read_progress(storage: Storage, layout: QueueLayout, *, has_parts: bool) -> Progress | None:
-    """Return the record of how far a queue is archived, or None if the archive has nothing of that queue.
+    """Return the record of how far a queue is archived in a Parquet archive, or None if there is no record.
 
-    Raises `ArchiveError`.
+    Raises `ArchiveError` if the record is unreadable, or is missing although the queue has data files (`has_parts`).
     """
     return read_versioned_progress(storage, layout, has_parts=has_parts)[0]
 
@@ -222,7 +223,11 @@ def read_progress(storage: Storage, layout: QueueLayout, *, has_parts: bool) -> 
 def read_versioned_progress(
     storage: Storage, layout: QueueLayout, *, has_parts: bool
 ) -> tuple[Progress, str] | tuple[None, None]:
-    """Return a queue's progress record and the version of its file, or two Nones. Raises `ArchiveError`."""
+    """Read the record of how far a queue is archived, and return it with the storage's version tag of its file.
+
+    Return `(None, None)` if there is no record. Raises `ArchiveError` if the record is unreadable, or is missing
+    although the queue has data files (`has_parts`).
+    """
     remedy = f"restore it from a backup, or {START_ELSEWHERE}"
     try:
         data, version = storage.read_versioned(layout.progress)

@@ -87,9 +87,9 @@ class ArchiveFile(NamedTuple):
     times: TimeRange
     """A range that contains the receive times of all rows in the file."""
     lacks_bodies: bool = False
-    """Whether some rows may have no body."""
+    """Whether some of the file's rows may have been stored without their message body."""
     day: date | None = None
-    """The file's value of the partition column `date`, according to the Delta log.
+    """The file's value of the partition column `date` according to the Delta log, or None in a Parquet archive.
 
     It cannot be taken from the path, because other Delta writers may name their directories differently.
     """
@@ -224,7 +224,10 @@ def read_archive(
 
 
 def select_files(spark: SparkSession | None, root: Location, queues: Collection[str], times: TimeRange) -> Selection:
-    """Find the committed files of some queues, or of all. Raises as `read_archive` does."""
+    """Return the archive's committed files that can have messages of `queues` in the time range `times`.
+
+    An empty `queues` selects all queues. Raises the same errors as `read_archive`.
+    """
     storage = open_storage(spark, root)
     if is_table(storage, root):
         return _select_from_table(spark, storage, root, queues, times)
@@ -273,10 +276,10 @@ def check_queues(root: Location, queues: Collection[str], archived: Collection[s
 
 
 def _stable_listing(storage: Storage, data: Location, times: TimeRange) -> list[Part]:
-    """List the Parquet files of a directory, repeating until a listing has all files of the previous one.
+    """List a queue's Parquet files for a time range, repeating until a listing has all files of the previous one.
 
     A single listing is not reliable. If files are merged while it runs, it can miss both the old files and the merged
-    one.
+    one. Raises `ArchiveError` after `LISTING_ATTEMPTS` repetitions.
     """
     parts = _list_parts(storage, data, times)
     for _ in range(LISTING_ATTEMPTS):

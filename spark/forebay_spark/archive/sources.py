@@ -10,7 +10,7 @@ from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import parse_local_path
 
 DEFAULT_STORE = "default"
-"""The name of a Store that is given without one."""
+"""The name that a Store gets if its `--store` option has only an address."""
 _NAMED = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]{0,252})=(.*)", re.DOTALL)
 
 

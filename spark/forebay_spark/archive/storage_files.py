@@ -15,7 +15,10 @@ from forebay_spark.storage import ArrowFiles, Storage
 
 @dataclass(frozen=True)
 class StorageFiles(ArrowFiles):
-    """The subset of an Arrow file system that the archive uses, over a `Storage`. Open files are held in memory."""
+    """Adapts a `Storage` to the part of Arrow's file system interface that the archive uses.
+
+    Open files are held in memory.
+    """
 
     storage: Storage = field(kw_only=True)
 

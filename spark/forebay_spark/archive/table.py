@@ -41,7 +41,7 @@ The archive job always sets both, but other Delta writers may leave them null.
 
 
 class TableFile(NamedTuple):
-    """A data file of a Delta table. Fields that its statistics do not provide are None."""
+    """Describes one data file of a Delta table. A field is None if the file's statistics do not provide it."""
 
     location: Location
     size: int
@@ -56,7 +56,7 @@ class TableFile(NamedTuple):
     incarnation: str | None
     positions: range | None
     times: tuple[datetime, datetime] | None
-    """The earliest and latest receive time of the file's rows."""
+    """The earliest and latest receive time of the file's rows, to the millisecond, or None if they are unknown."""
     lacks_bounds: bool = False
     """Whether the Delta log lacks this file's min/max statistics for a column that should have them."""
     is_replaceable: bool = True
@@ -101,8 +101,8 @@ def write_checkpoint(table: "DeltaTable", root: Location, spark: "SparkSession |
     """Write a Delta checkpoint of the table's loaded version. Call this within `delta_errors`.
 
     deltalake limits each request to 30 seconds, which is too short to upload a large checkpoint over a slow link. This
-    function therefore opens the table again with a longer timeout. Other requests keep the short timeout, so that a
-    lost request is retried soon.
+    function therefore opens a remote table again with a longer timeout. Other requests keep the short timeout, so that
+    a lost request is retried soon.
     """
     from deltalake import DeltaTable
 
@@ -143,7 +143,7 @@ def delta_errors(action: str) -> Iterator[None]:
 
 
 def table_schema(table: "DeltaTable") -> pa.Schema:
-    """Return all columns, including the partition columns."""
+    """Return the Arrow schema of a Delta table, including its partition columns."""
     return arrow_schema(table.schema())
 
 
@@ -201,7 +201,7 @@ def commit_file(root: Location, version: int) -> Location:
 def read_entries(storage: Storage, commit: Location, containing: bytes) -> list[dict[str, Any]]:
     """Read a Delta commit file, and return the JSON actions whose line includes the bytes `containing`.
 
-    Raises `OSError`.
+    The result is empty if the file is missing, or if one of those lines is not valid JSON. Raises `OSError`.
     """
     try:
         return [json.loads(line) for line in storage.read(commit).splitlines() if containing in line]

@@ -136,7 +136,7 @@ class RowTask(ABC, Generic[T]):
 
 
 class Written(NamedTuple):
-    """The result of a `WriteTask`."""
+    """The result of a task that archives messages (`WriteTask`): the files that it wrote, and its counters."""
 
     files: list[WrittenFile]
     figures: Counter[str]
@@ -215,9 +215,10 @@ def without_replays(
 def message_rows(
     page: pa.RecordBatch, rules: TableRows | None, store: str, incarnation: str
 ) -> Iterable[pa.RecordBatch]:
-    """Add the date column to a page of messages.
+    """Convert a record batch of messages from a Store into archive rows, by adding the `date` column.
 
-    For a Delta table, also add the columns that identify their origin and those parsed from their bodies.
+    For a Delta table, also add the columns `store` and `incarnation`, and the columns that are parsed from the message
+    bodies.
     """
     page = page.append_column("date", utc_dates(page["timestamp"]))
     if rules is None:

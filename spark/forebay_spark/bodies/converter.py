@@ -20,17 +20,23 @@ from forebay_spark.bodies.scalars import convert_scalars
 
 
 class Converted(NamedTuple):
-    """The values of a column, or of a field within one."""
+    """The result of converting message bodies to one column or nested field: its Arrow values and its errors."""
 
     values: pa.Array
     has_content: NDArray[np.bool_]
-    """A mask of the rows that have a value. False for null, and for a struct or collection of nothing but nulls."""
+    """A mask of the rows that have a value.
+
+    It is false for null, and for a struct or a nonempty collection that contains only nulls.
+    """
     problems: list[tuple[str, Problems]]
     """The conversion problems, as pairs of a column or nested field name and its problems by row."""
 
 
 class JsonConverter:
-    """Converts JSON values to typed columns. Paths are relative to the body, or to an element of a collection."""
+    """Extracts the values of table columns from JSON, and converts them to Arrow arrays.
+
+    Each column's JSON path is relative to the message body, or to an element of an array or map.
+    """
 
     def __init__(self, columns: Sequence[Column], zone: tzinfo) -> None:
         self._zone = zone

@@ -9,7 +9,10 @@ from forebay_spark.bodies.nodes import decode_each, decode_object
 
 
 def paths_read(columns: Sequence[Column], parent: JsonPath = ()) -> Iterator[JsonPath]:
-    """Yield the JSON path of each value that the columns read from a body, also within structs."""
+    """Yield the JSON path of each value that the columns read from a body, also within structs.
+
+    A struct also yields its own path followed by "", because the presence of its JSON object is read too.
+    """
     for column in columns:
         if column.type.name == "STRUCT" and not column.expression:
             yield (*parent, *column.path, "")  # whether it is null depends on the object itself

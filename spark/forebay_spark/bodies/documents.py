@@ -1,4 +1,4 @@
-"""Turns bodies as producers send them into valid JSON texts."""
+"""Normalizes raw message bodies, such as gzip data or plain text, to valid JSON."""
 
 import codecs
 import gzip

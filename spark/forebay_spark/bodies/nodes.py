@@ -11,7 +11,7 @@ from forebay_spark.bodies.documents import JSON_ERRORS, NULL
 from forebay_spark.bodies.scalars import describe_misfit
 
 Problems = dict[int, str]
-"""Descriptions of what is wrong with some values, by row index."""
+"""Error texts for the values that could not be read or converted, by row index."""
 
 decode_object = msgspec.json.Decoder(dict[str, msgspec.Raw] | None).decode
 _decode_array = msgspec.json.Decoder(list[msgspec.Raw] | None).decode
@@ -57,14 +57,17 @@ class Nodes:
 
     @cached_property
     def arrays(self) -> tuple[list[Any], Problems]:
-        """Each row's value decoded as a JSON array (None if it is not one), and the problems by row."""
+        """Each row's JSON value decoded as an array, and error texts by row index.
+
+        A row whose value is not an array gets None.
+        """
         return self._decode(_decode_array, "an array")
 
     def child(self, step: str | int, siblings: Collection[str | int]) -> "Nodes":
         """Return each row's JSON value for one field name or array index, `step`.
 
-        Field names are case-insensitive. However, a spelling that is listed in `siblings` belongs to another column,
-        and does not match.
+        If a row has no field with exactly that name, a name in another letter case matches. However, a different
+        spelling that is listed in `siblings` belongs to another column, and does not match.
         """
         if step not in self._children:
             self._children[step] = self._element(step) if isinstance(step, int) else self._field(step, siblings)

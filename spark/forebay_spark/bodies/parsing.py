@@ -23,11 +23,14 @@ MAX_ERROR_LENGTH = 1000
 
 
 class ParsedBodies(NamedTuple):
-    """The typed columns and errors of some consecutive bodies, with one row per body."""
+    """The result of parsing a chunk of message bodies: table columns and errors, with one row per body."""
 
     columns: dict[str, pa.Array]
     errors: pa.Array
-    """The `body_error` text of each row, which is null if the body fits the schema."""
+    """The `body_error` text of each row.
+
+    It is null if the body fits the schema, and at least one column gets a value from it.
+    """
 
 
 def parse_bodies(

@@ -48,13 +48,16 @@ _PLAUSIBLE_NANOSECONDS = 10**18, 4 * 10**18
 def propose_schema(bodies: pa.Array) -> tuple[Column, ...]:
     """Suggest table columns for a sample of message bodies: one per JSON field, with nested objects flattened.
 
-    The result is empty if no body is JSON or text.
+    Fields beyond the limits on a schema's size are left out. The result is empty if no body is JSON or text.
     """
     return within_limits(name_columns(list(_columns(sample_documents(bodies), (), 0)), MESSAGE_COLUMNS))
 
 
 def sample_documents(bodies: pa.Array, message: MessageType | None = None) -> list[bytes]:
-    """Return the readable bodies as JSON, up to `MAX_SAMPLE_BYTES`."""
+    """Convert message bodies to JSON texts, skipping those that cannot be read.
+
+    Stop once their total size exceeds `MAX_SAMPLE_BYTES`.
+    """
     texts = []
     size = 0
     for text in _texts(bodies, message):
@@ -73,7 +76,7 @@ def _texts(bodies: pa.Array, message: MessageType | None) -> Iterator[bytes]:
 
 
 def within_limits(columns: tuple[Column, ...]) -> tuple[Column, ...]:
-    """Return as many of the first columns as fit within `MAX_SCHEMA_LENGTH`."""
+    """Return `columns`, with the last ones dropped as needed for the schema's text to fit `MAX_SCHEMA_LENGTH`."""
     while len(format_schema(columns)) > MAX_SCHEMA_LENGTH:
         columns = columns[:-1]
     return columns

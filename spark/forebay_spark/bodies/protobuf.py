@@ -86,7 +86,10 @@ def entry_fields(field: FieldDescriptor) -> tuple[FieldDescriptor, FieldDescript
 
 
 def map_entries(container: Any) -> list[tuple[Any, Any]]:
-    """Return a map's entries sorted by key, because the protobuf runtime's order differs between processes."""
+    """Return a map's entries, sorted by the text of their keys. Keys that are not valid UTF-8 are left out.
+
+    Sorting is needed because the protobuf runtime's order differs between processes.
+    """
     # The runtime gives bytes for a proto2 key that is not UTF-8.
     return [
         (key, container[key]) for key in sorted((key for key in container if not isinstance(key, bytes)), key=map_key)
@@ -114,7 +117,7 @@ def enum_names(field: FieldDescriptor) -> dict[int, str]:
 
 
 def map_value(field: FieldDescriptor) -> FieldDescriptor | None:
-    """Return the field of a map's values, or None if this is not a map."""
+    """Return the descriptor of the values of a protobuf map field, or None if `field` is not a map."""
     entry = field.message_type
     return entry.fields_by_name["value"] if entry and entry.GetOptions().map_entry else None
 
@@ -125,7 +128,7 @@ def wrapped(message: Descriptor) -> FieldDescriptor | None:
 
 
 def choices(message: Descriptor) -> list[OneofDescriptor]:
-    """Return the `oneof` groups, without those that the compiler makes for `optional` fields."""
+    """Return a protobuf message type's `oneof` groups, except the synthetic ones for `optional` fields."""
     return [group for group in message.oneofs if len(group.fields) > 1 or not group.name.startswith(("_", "X_"))]
 
 
@@ -133,7 +136,8 @@ def choices(message: Descriptor) -> list[OneofDescriptor]:
 def default_texts(message: MessageType) -> frozenset[str]:
     """Return the default values of a protobuf message's fields, as they would appear in a STRING column.
 
-    A field that is not set yields such a value. Examples are "0", "false" and the name of an enum's first value.
+    A field that is not set yields such a value, unless it has explicit presence. Examples are "0", "false" and the name
+    of an enum's first value.
     """
     texts = {"", "0", "0.0", "false", "[]", "{}"}
     pending = [message.descriptor]
@@ -151,10 +155,10 @@ def default_texts(message: MessageType) -> frozenset[str]:
 def convert_messages(
     bodies: pa.Array, message: MessageType, convert: Callable[[list[Any], "JsonWriter"], T]
 ) -> Iterator[tuple[T, int, Problems]]:
-    """Decode and convert bodies in chunks of bounded size.
+    """Decode protobuf message bodies in chunks of bounded size, and call `convert` on each chunk.
 
     Yields:
-        For each chunk: the result of `convert` for its valid bodies, its number of bodies, and the problems by row.
+        For each chunk: the result of `convert` for its valid bodies, its number of bodies, and error texts by row.
     """
     for texts, errors in expand(bodies):
         start = 0

@@ -3,8 +3,9 @@
 Protobuf identifies a field by its number, but a column refers to it by name. If a field is renamed, its column keeps
 its name, and gets the path to the field with the same number in the new version.
 
-If a field's type changes, its column keeps the old type, and `follow_message` adds a column with the new type. The old
-column is then filled as follows:
+If a field gets a wider type, such as `int64` for `int32`, its column is widened too. If it gets an incompatible type,
+its column keeps the old type, and `follow_message` may add a column with the new type. The old column is then filled as
+follows:
 
 - After a change between an integer, `bool` and an enum, a numeric column gets the enum's number. A BOOLEAN column is
   true for any number but 0.
@@ -40,7 +41,10 @@ from forebay_spark.bodies.protobuf import BASE64, UTF8, entry_fields, has_encode
 from forebay_spark.bodies.protobuf_columns import PREFIX, depths, field_columns
 
 _REMOVED = "#removed"
-"""A path step that matches no field, so that the column of a removed field stays null."""
+"""A placeholder in a column's field path that matches no protobuf field.
+
+It keeps the column of a removed field null, even if another field has taken over the name.
+"""
 
 
 def is_new_version(before: MessageType, after: MessageType) -> bool:
@@ -59,7 +63,8 @@ def move_column(column: Column, before: MessageType | None, after: MessageType) 
     """Update a column's field path after the protobuf message type has changed from `before` to `after`.
 
     The returned column reads the same field, even if that was renamed. If the field was removed, the column is null
-    from then on.
+    from then on. The column is unchanged if it is computed, or if `after` is not a version of the same message as
+    `before`.
     """
     if column.expression or before is None or not is_new_version(before, after):
         return column
@@ -76,7 +81,7 @@ def follow_message(
     """Return the table columns to change or add when the bodies get a new protobuf message type.
 
     If the existing columns cover only some fields, no column is added, because the user may have left fields out for
-    privacy.
+    privacy. If they were defined for JSON bodies, nothing changes.
 
     If the queue has no columns yet, its nested messages are flattened to at most `depth` levels. The number of levels
     is chosen to best match `shared`, the columns of the table's other queues.
@@ -171,7 +176,7 @@ def _holds(column: Column, field: Column) -> bool:
 
 
 def _is_inside(field: Column, column: Column) -> bool:
-    """Return whether a field lies within a message that a STRING column stores as JSON text."""
+    """Return whether the protobuf field `field` is part of a nested message that `column` stores as JSON text."""
     depth = len(column.path)
     return column.type.name == "STRING" and 0 < depth < len(field.path) and field.path[:depth] == column.path
 
@@ -264,11 +269,11 @@ def _move_field(name: str, rest: Column, old: Descriptor, new: Descriptor) -> Co
 
 
 def _successor(field: FieldDescriptor, message: Descriptor) -> FieldDescriptor | None:
-    """Return the field of `message` that corresponds to `field`, or None if there is none.
+    """Find the field that corresponds to `field` in `message`, another version of the same protobuf type.
 
-    `message` is a different version of the protobuf type that `field` belongs to. The field with the same number
-    matches if it has the same wire type or name. Otherwise the field with the same name matches, unless its number
-    belonged to a field of its wire type in the version that `field` is from.
+    The field with the same number matches if it also has the same wire type or name. Otherwise the field with the same
+    name matches. The exception is a namesake whose number and wire type already belong to a field in the version that
+    contains `field`. Return None if no field matches.
     """
     same = message.fields_by_number.get(field.number)
     if same and (wire_type(same) == wire_type(field) or same.name == field.name):

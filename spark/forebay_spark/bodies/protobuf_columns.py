@@ -45,7 +45,8 @@ def depths(deepest: int = MAX_MESSAGE_DEPTH) -> range:
 def propose_columns(message: MessageType, depth: int = MAX_MESSAGE_DEPTH) -> tuple[Column, ...]:
     """Propose a table column for each field of a protobuf message type.
 
-    Nested messages are flattened to at most `depth` levels, or fewer if the schema would become too large.
+    Nested messages are flattened to at most `depth` levels, or fewer if the schema would become too large. If it is
+    still too large at the minimum depth, the last fields are left out.
     """
     for levels in depths(depth):
         fields = field_columns(message, levels)
@@ -55,7 +56,10 @@ def propose_columns(message: MessageType, depth: int = MAX_MESSAGE_DEPTH) -> tup
 
 
 def check_columns(columns: Sequence[Column], message: MessageType) -> None:
-    """Raise `ValueError` if a column reads a field that the message lacks, and would always be null."""
+    """Raise `ValueError` if a column refers to a field that the protobuf type `message` does not have.
+
+    Such a column would always be null.
+    """
     for column in columns:
         if not column.expression:
             _check(column.name, column.path, column.type, message.descriptor)

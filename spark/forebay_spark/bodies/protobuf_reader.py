@@ -96,11 +96,11 @@ class _Child(NamedTuple):
 
     values: _Values
     rows: NDArray[np.intp] | None = None
-    """Indexes of the parents that have a value, or None if all do."""
+    """The indexes of the protobuf values that contain the selected field or element, or None if all of them do."""
 
 
 class ProtobufReader:
-    """Reads columns from one list of messages. Raises `TooManyValuesError`."""
+    """Converts one list of decoded protobuf messages to Arrow columns. Methods raise `TooManyValuesError`."""
 
     def __init__(self, columns: Sequence[Column], zone: tzinfo, writer: JsonWriter) -> None:
         self._columns = columns
@@ -285,8 +285,8 @@ def _as_text(values: _Values, step: str) -> _Child | None:
 def _scalars(values: _Values, kind: ColumnType) -> pa.Array | None:
     """Convert protobuf scalar values to an Arrow array of the column type `kind`, on a fast path.
 
-    Return None if there is no direct conversion from the field's type to `kind`. Raises `ArrowInvalid` if a value does
-    not fit.
+    Return None if there is no direct conversion from the field's type to `kind`, or if a `Timestamp` is invalid. Raises
+    `ArrowInvalid` if another value does not fit.
     """
     items = values.items
     field = values.field

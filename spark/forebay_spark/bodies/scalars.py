@@ -30,7 +30,10 @@ _OFFSET = r"(Z|[-+][01]\d:?[0-5]\d)"
 _EPOCH_FORMS = {"SECONDS": (11, "s"), "MILLISECONDS": (14, "ms"), "MICROSECONDS": (17, "us")}
 """For each epoch unit: the maximum digits that keep a time below the year 9999, and Arrow's name of the unit."""
 _NO_TEXT = pa.nulls(1, pa.binary())[0]
-"""A null binary scalar. It is not made with `pa.scalar`, which would import pandas into every query planner."""
+"""A null Arrow scalar of the binary type.
+
+It is not made with `pa.scalar`, which would import pandas in every Python worker that plans a query.
+"""
 
 
 def convert_scalars(texts: Sequence[Any], kind: ColumnType, zone: tzinfo) -> tuple[pa.Array, dict[int, str]]:

@@ -16,7 +16,7 @@ class SegmentOrigin(NamedTuple):
 
     owner: str
     kind: str
-    """`B` (backlog) or `D` (deferred)."""
+    """The kind of entries in the Redis stream: `B` for backlog entries, or `D` for deferred entries."""
     segment: int
     position: int = 0
     """The index, within the Redis stream, of the first entry that was read."""

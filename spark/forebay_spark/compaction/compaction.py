@@ -49,7 +49,7 @@ from its duplicates.
 
 @dataclass(frozen=True)
 class CompactionLimits:
-    """Age and size limits. None means unlimited."""
+    """The age and size limits beyond which a compaction drops an Outfeed's backlog entries. None means no limit."""
 
     oldest: int | None = None
     """The age limit, as a time in milliseconds since the epoch. Compaction drops the articles that arrived earlier."""

@@ -1,4 +1,4 @@
-"""Compact the backlogs that are small enough for one task to hold in memory."""
+"""Compacts the Redis backlogs that are small enough for one Spark task to hold in memory."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -45,7 +45,7 @@ def seal_owners(task: CompactionTask) -> dict[str, Backlog]:
     """Prepare a service's backlogs in Redis for compaction, and return the sizes of the nonempty ones.
 
     The Redis stream that each backlog is appending to is closed, so that later entries go to a new stream. Backlogs
-    that need no compaction are left open.
+    that are too small to be worth compacting are left open.
     """
     with task.location.connect() as compactor:
         sealed = []
@@ -77,7 +77,10 @@ def _is_too_small(compactor: Compactor, owner: str, task: CompactionTask, metada
 
 
 def measure_owners(task: CompactionTask) -> dict[str, Backlog]:
-    """Return the sizes of the nonempty backlogs, by the name of their owner, such as a peer."""
+    """Return the sizes of the nonempty backlogs, by the name of their owner, such as a peer.
+
+    A backlog with damaged metadata is included with a size of zero.
+    """
     backlogs = {}
     with task.location.connect() as compactor:
         for owner in compactor.owners():

@@ -1,4 +1,6 @@
-"""Compresses the entries of a backlog in Redis, without changing their content or their order.
+"""Compresses the entries of a backlog in Redis, without changing their order.
+
+Their content also stays the same, except that the message IDs in an Outfeed's entries may be omitted.
 
 A backlog consists of Redis streams, called segments. They are compressed in steps. Each step takes the next few
 segments, or the first part of a large one, and divides their entries among tasks. Each task writes one compressed
@@ -42,9 +44,9 @@ READ_BYTES = 500_000
 """Approximate number of bytes to read from Redis with one command. Small reads do not block Redis for long."""
 PIECES_PER_CORE = 2
 MERGED_SEGMENTS = 8
-"""Number of consecutive small compressed Redis streams at which they are merged into one.
+"""Minimum number of consecutive small compressed Redis streams for them to be merged into one.
 
-A stream counts as small if this many of its size fit into the target size of a stream.
+A stream counts as small if its size is at most the target size of a stream divided by this number.
 """
 
 
@@ -90,7 +92,8 @@ def pack_owner(
     """Compress one backlog in Redis, and return the statistics of its compaction, including any failure.
 
     `examined` has the statistics of the preceding pass that sorted and deduplicated the backlog, if there was one. They
-    are included in the result. If `distribute` is given, it writes the compressed streams in other Spark tasks.
+    are included in the result. If that pass failed, nothing is compressed. `distribute` is an optional function that
+    writes compressed streams in other Spark tasks.
     """
     if examined and examined.failed:
         return examined
@@ -146,7 +149,10 @@ class SegmentPacker:
         """
 
     def pack(self, plan: Plan) -> Attempt:
-        """Compress the input segments of a compaction plan into blocks. None of them may be compressed already."""
+        """Compress the Redis streams in a compaction plan, and return the result of this attempt.
+
+        The plan must not contain streams that are already compressed.
+        """
         if not plan.reader:
             entries = sum(segment.entries for segment in plan.inputs)
             return Attempt(CompactionStats(skipped=Counter({NOT_PACKED: entries})))
@@ -245,8 +251,8 @@ class SegmentPacker:
     def _run(self, whole: Plan, step: Step) -> Input | None:
         """Compress one group of a backlog's Redis streams, and replace the originals in one commit.
 
-        The last stream may be compressed only in part. In that case, return the stream that holds its remaining
-        entries.
+        The originals are kept if compression would free too little memory. If the last stream was compressed only in
+        part, return the stream that holds its remaining entries.
         """
         compactor, plan = self._compactor, replace(whole, inputs=step.inputs)
         if self._distribute and len(step.pieces) > 1:
@@ -317,7 +323,10 @@ def _consecutive(plan: Plan) -> Iterator[list[Input]]:
 
 
 def _small_packed(plan: Plan, rotate_bytes: int) -> Iterator[Piece]:
-    """Yield the sequences of consecutive small compressed segments that are long enough to be merged."""
+    """Yield the groups of consecutive small compressed Redis streams that should each be merged into one.
+
+    Each group has at least `MERGED_SEGMENTS` streams.
+    """
 
     def is_small(segment: Input) -> bool:
         return segment.packed and segment.bytes * MERGED_SEGMENTS <= rotate_bytes
@@ -346,5 +355,5 @@ def _pieces(slices: Sequence[Slice], max_bytes: int) -> Iterator[Piece]:
 
 
 def _entries_in(segment: Input, size: int) -> int:
-    """Estimate how many of a segment's entries add up to `size` bytes, up to the limit of one read."""
+    """Estimate how many entries of a Redis stream add up to `size` bytes. The result is from 1 to `READ_BATCH`."""
     return max(1, min(READ_BATCH, size * segment.entries // max(1, segment.bytes)))

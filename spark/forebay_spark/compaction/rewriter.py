@@ -3,8 +3,8 @@
 Each step copies the entries to keep from a few Redis streams, or from the first part of a large one. It then replaces
 the original with the copy atomically. Stopping between two steps loses nothing.
 
-If the service delivers or drops some of a step's entries meanwhile, the step is skipped and tried again later. This
-never counts as a failure, because those entries are leaving the backlog anyway.
+If the service delivers or drops some of a step's entries meanwhile, the step is skipped and may be tried again later.
+This never counts as a failure, because those entries are leaving the backlog anyway.
 """
 
 from collections import Counter, deque
@@ -22,16 +22,16 @@ from forebay_spark.compaction.tokens import append_times, parse_headers
 from forebay_spark.errors import AbortedError
 
 MAX_ATTEMPTS = 3
-"""Maximum number of attempts to compact one backlog.
+"""Maximum number of attempts at each compaction pass over one backlog.
 
 An attempt is repeated if, for example, the running service consumes the entries while they are being compacted.
 """
 READ_BATCH = 5000
 """Entries per Redis read."""
 MIN_STEP_BYTES = 1_000_000
-"""Minimum bytes of backlog entries to rewrite per commit, even if Redis has no free memory.
+"""Bytes of backlog entries that a task may copy for one commit even if Redis has no free memory.
 
-The temporary copy can therefore exceed Redis' `maxmemory` by this much per task.
+The temporary copy can therefore exceed Redis' `maxmemory` by about this much per task.
 """
 MEMORY_FACTOR = 4
 """Bytes of free Redis memory that a compaction requires for each byte that it copies.
@@ -46,7 +46,7 @@ Doing that to the entries of any other service would lose data.
 
 
 class ConflictError(AbortedError):
-    """The service has changed the segments that a compaction was about to replace."""
+    """The running service has changed the Redis streams that a compaction was about to replace."""
 
 
 @dataclass(frozen=True)
@@ -79,7 +79,7 @@ class CompactionTask:
     def applies_limits(self) -> bool:
         """Whether an age or size limit applies to these backlogs.
 
-        If so, compaction must also read the entries that are already compressed, because some may have to be dropped.
+        If so, compaction may also have to read entries that are already compressed, in order to drop some of them.
         """
         return self.has_articles and bool(self.limits)
 
@@ -93,7 +93,10 @@ class Attempt(NamedTuple):
     The output counts (entries, bytes and streams) are usually negative, because the backlog has shrunk.
     """
     problem: str = ""
-    """Why this attempt could not replace some of the backlog's Redis streams, or empty if it could."""
+    """The error that kept this attempt from replacing some of the backlog's Redis streams, or empty.
+
+    A conflict with the running service is not an error. See `in_use`.
+    """
     in_use: int = 0
     """Number of entries that were not compacted because the commit conflicted with the running service.
 
@@ -120,7 +123,7 @@ def compact_with_retries(
     attempt: Callable[[Plan], Attempt],
     select: Callable[[Plan], Plan],
 ) -> CompactionStats:
-    """Run a compaction pass over one backlog, and retry if it could not replace all of its Redis streams.
+    """Run a compaction pass over one backlog, and retry while the pass reports a problem or entries in use.
 
     Each try lists the backlog's current streams, filters that list with `select`, and passes it to `attempt`. There are
     at most `MAX_ATTEMPTS` tries. A failure is reported in the returned statistics.
@@ -192,7 +195,7 @@ def step_bytes(compactor: Compactor, owner: str, maximum: int, concurrency: int)
 
 
 def read_entries(compactor: Compactor, segment: Input, count: int) -> Batch:
-    """Read the first `count` or fewer entries of a segment. Raises `SpillError`."""
+    """Read up to `count` entries from the start of one of a backlog's Redis streams. Raises `SpillError`."""
     found = Batch([], [])
     for batch in compactor.entries(segment, min(count, READ_BATCH) or 1):
         found.ids.extend(batch.ids[: count - len(found.ids)])
@@ -226,7 +229,11 @@ def concatenate(batches: Sequence[Batch]) -> Batch:
 
 
 def _can_join(segments: Sequence[Input], following: Input, limit: int) -> bool:
-    """Return whether one commit can also include the following segment. A compressed segment needs its own commit."""
+    """Return whether the Redis stream `following` can be rewritten in the same commit as `segments`.
+
+    Together they must have at most `limit` bytes. A stream that is compressed, or that follows a compressed one, cannot
+    be added.
+    """
     if following.packed or following.follows_packed:
         return False
     return sum(segment.bytes for segment in segments) + following.bytes <= limit
@@ -314,7 +321,7 @@ class SegmentRewriter:
     def _replace_in_parts(self, segment: Input, position: int) -> None:
         """Compact a large Redis stream piece by piece from its start, with one commit per piece.
 
-        Stop as soon as the rest of the stream needs no change.
+        Stop as soon as the rest of the stream has no entry to drop or update.
         """
         while len(changes_in(self._changes, position, segment.entries)):
             count = min(segment.entries, max(1, segment.entries * self._step_bytes() // max(1, segment.bytes)))

@@ -111,7 +111,10 @@ def skipped_entries(plan: Plan, in_use: int) -> Counter[str]:
 
 
 def stored_bytes_values(before: Counter[str], after: Counter[str]) -> dict[str, StatValue]:
-    """Return the size in Redis of all backlogs, and of the largest ones by name."""
+    """Return the job result's figures for the backlogs' size in Redis before and after the compaction.
+
+    They give the total of all backlogs, and the sizes of the largest backlogs by name.
+    """
     largest = [name for name, _ in before.most_common(MAX_NAMED_BACKLOGS)]
     return {
         "storedBytesBefore": before.total(),
@@ -124,7 +127,7 @@ def stored_bytes_values(before: Counter[str], after: Counter[str]) -> dict[str, 
 def backlog_name(label: str, owner: str) -> str:
     """Return the name that the job's result shows for a backlog: `label`, or else `owner`.
 
-    A name longer than `MAX_NAME_BYTES` is cut off, and gets a checksum as a suffix.
+    A name that takes more than `MAX_NAME_BYTES` in JSON is cut off, and gets a checksum as a suffix.
     """
     name = label or owner
     if len(json.dumps(name)) <= MAX_NAME_BYTES:

@@ -58,7 +58,7 @@ class Subscription(NamedTuple):
 def find_subscriptions(location: SpillLocation) -> dict[Subscription, int]:
     """Return a ConduitNode's nonempty durable subscriptions in Redis, each with its number of rows.
 
-    Raises `SpillError`.
+    A damaged subscription is included with one row. Raises `SpillError`.
     """
     if location.service != SUBSCRIPTION_SERVICE:
         return {}

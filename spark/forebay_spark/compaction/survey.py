@@ -51,10 +51,13 @@ def examine_articles(
     rewrite: Callable[[Plan], Attempt],
     distribute: Summarize | None = None,
 ) -> CompactionStats | None:
-    """Call `rewrite` on those Redis streams of a backlog that need sorting, deduplication or trimming.
+    """Sort, deduplicate and trim an Outfeed's backlog in Redis where needed, by calling `rewrite`.
 
-    Return the statistics. Only an Outfeed's backlogs are treated this way, so return None for any other service. If
-    `distribute` is given, it is used to spread the check of the streams over Spark tasks.
+    The backlog's streams are checked first, to find out whether they need this. If `distribute` is given, it spreads
+    that check over Spark tasks. The check is skipped if no running service could read a compressed backlog. Nothing is
+    compressed in that case, so `rewrite` has to merge the small streams.
+
+    Return the statistics, or None if the service is not an Outfeed.
     """
 
     def attempt(plan: Plan) -> Attempt:
@@ -77,7 +80,8 @@ def needs_rewriting(
     """Return whether a backlog's Redis streams must be sorted, deduplicated or trimmed.
 
     That is the case if they exceed the age or size limit, or have entries that are corrupt, out of order or duplicates.
-    Otherwise it is enough to compress them.
+    The result is also true if a stream is already compressed, because such streams are passed here only when a limit is
+    exceeded.
     """
     if any(segment.packed for segment in segments):  # They are examined only for a limit.
         return True

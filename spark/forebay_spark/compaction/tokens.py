@@ -58,7 +58,7 @@ def without_message_ids(entries: Sequence[bytes]) -> list[bytes]:
 
 
 def with_tries(entry: bytes, tries: int) -> bytes:
-    """Return a copy of an article reference with a different count of delivery attempts."""
+    """Return a copy of an Outfeed's backlog entry, with its article's count of delivery attempts set to `tries`."""
     return entry[: TRIES.start] + tries.to_bytes(2, "big") + entry[TRIES.stop :]
 
 

@@ -28,7 +28,7 @@ Call = Callable[[Store], Awaitable[T]]
 
 DEFAULT_RETRY_SECONDS = 120.0
 FIRST_CONTACT_SECONDS = 5.0
-"""Seconds for which the first call to a Store is retried.
+"""Maximum seconds for which `StoreConnection.check`, the initial connection test, is retried.
 
 A wrong address or certificate looks like an outage, so a long timeout would delay that error by minutes.
 """
@@ -87,11 +87,17 @@ class StoreConnection:
         return self.call(lambda store: store.positions(queue, token, observe=observe))
 
     def call(self, call: Call[T]) -> T:
-        """Make a call that is safe to repeat, and return its result. Raises `ServiceError`."""
+        """Call the Store, retrying during temporary outages, and return the result. Raises `ServiceError`.
+
+        `call` must be safe to repeat.
+        """
         return self.start(call).result()
 
     def start(self, call: Call[T], retry_seconds: float | None = None) -> Future[T]:
-        """Start a call that is safe to repeat, and return its future. It is retried during temporary outages."""
+        """Start a call to the Store in the background, and return its future.
+
+        The call is retried during temporary outages, so it must be safe to repeat.
+        """
         seconds = self.endpoint.retry_seconds if retry_seconds is None else retry_seconds
         return asyncio.run_coroutine_threadsafe(self._retry(call, seconds), self._loop)
 

@@ -32,8 +32,8 @@ class QueueCursor:
     """Tracks how far a reader has read one queue. Methods raise `ServiceError` and `DataLossError`.
 
     `last` is the latest batch of an earlier run. The constructor checks that the queue has not been restored or
-    recreated since that batch, and the Store repeats this check in every later call. The constructor changes nothing in
-    the Store.
+    recreated since that batch, and the Store repeats this check in `positions` and `commit`. The constructor changes
+    nothing in the Store.
 
     Call `claim` to get the exclusive right to remove messages, and `commit` to remove them. With `read_only`, call
     neither.
@@ -118,8 +118,9 @@ class QueueCursor:
     def positions(self, request: Future[pb.GetPositionsResponse] | None = None) -> pb.GetPositionsResponse:
         """Return the first and the next message position of each priority level of the queue.
 
-        The Store also reserves the positions, so that it does not reuse them for other messages after a failover. This
-        fails if the cursor has lost its exclusive right to remove the queue's messages.
+        Unless the cursor is read-only, the Store also reserves the positions, so that it does not reuse them for other
+        messages after a failover. The call fails if the cursor has lost its exclusive right to remove the queue's
+        messages.
         """
         request = request or self.request_positions()
         try:
@@ -242,5 +243,5 @@ class QueueCursor:
 
 
 def ends_of(positions: pb.GetPositionsResponse) -> Sequence[int]:
-    """Return the next position of each priority level, which is one past its last message."""
+    """Return, for each priority level of a queue, the position that follows its last message."""
     return [level.next for level in positions.levels]

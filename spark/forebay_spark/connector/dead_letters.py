@@ -20,7 +20,7 @@ ARROW_DEAD_LETTER = pa.struct(
         ("first_address", pa.string()),
     ]
 )
-"""The Arrow form of `DEAD_LETTER_TYPE`."""
+"""The Arrow type of the `dead_letter` column. It matches the Spark type `DEAD_LETTER_TYPE`."""
 _REASONS = {number: name.removeprefix("DEATH_REASON_").lower() for name, number in pb.DeathReason.items()}
 
 

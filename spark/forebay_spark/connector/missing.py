@@ -48,7 +48,7 @@ def expired_between(last: QueueRanges, ends: Sequence[int], positions: pb.GetPos
 def missing_between(last: QueueRanges, starts: Sequence[int], positions: pb.GetPositionsResponse) -> Missing:
     """Count the expired and lost messages between the end of the batch `last` and the positions `starts`.
 
-    `starts` has one position per priority level. None may be beyond the first message that the level still holds.
+    `starts` has one position per priority level, which must not be beyond the first message that the level still holds.
     """
     expired = expired_between(last, starts, positions)
     return Missing(expired, last.missing_before(starts) - expired)

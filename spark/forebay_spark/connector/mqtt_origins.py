@@ -26,7 +26,7 @@ ARROW_MQTT_ORIGIN = pa.struct(
         ("properties", pa.binary()),
     ]
 )
-"""The Arrow form of `MQTT_ORIGIN_TYPE`."""
+"""The Arrow type of the `mqtt_origin` column. It matches the Spark type `MQTT_ORIGIN_TYPE`."""
 _PUBLISHED = ("user", "device", "client_id", "qos", "properties")
 
 
@@ -46,7 +46,7 @@ def _row(data: bytes) -> tuple[Any, ...]:
 def encode_origins(column: pa.StructArray) -> pa.Array:
     """Encode each row's MQTT sender and options as the serialized `mqtt` field of a message.
 
-    The field's `forwarded` flag is set. Raises `RowError`.
+    The field's `forwarded` flag is set, and the row's `retain` flag is ignored. Raises `RowError`.
     """
     fields = [column.field(name).to_pylist() for name in _PUBLISHED]
     return pa.array(map(lru_cache(None)(_field), column.is_valid().to_pylist(), *fields), pa.large_binary())

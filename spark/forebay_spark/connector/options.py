@@ -18,13 +18,14 @@ SPARK_OPTIONS = ("checkpointlocation", "queryname")
 class SourceOptions:
     """The data source options that a user passed to one Spark read or write.
 
-    Names are case-insensitive, and every problem raises `OptionError`.
+    Names are case-insensitive. An unknown, missing or invalid option raises `OptionError`, except that an invalid Store
+    address raises `AddressError`.
     """
 
     def __init__(self, options: Mapping[str, str], operation: str, names: tuple[str, ...]) -> None:
         """Store the options, and raise `OptionError` if one has an unknown name.
 
-        The valid names are those in `COMMON` and in `names`. `operation` is used in the error message.
+        The valid names are those in `COMMON`, `SPARK_OPTIONS` and `names`. `operation` is used in the error message.
         """
         self._values = {name.lower(): value.strip() for name, value in options.items()}
         known = (*COMMON, *names)
@@ -52,12 +53,12 @@ class SourceOptions:
         return text
 
     def endpoint(self) -> StoreEndpoint:
-        """Return the connection settings."""
+        """Return the Store's address, TLS directory and retry timeout, as given by the options."""
         tls: Path | None = self.get("tls", Path, None)
         return StoreEndpoint(self.require("store", "main-store:7672"), tls, self.retry_seconds())
 
     def retry_seconds(self) -> float:
-        """Return the time for which a Store may be unavailable."""
+        """Return the option `retryTimeout`: the seconds for which a Store may be unavailable before a call fails."""
         return self.get("retryTimeout", lambda text: parse_duration(text).total_seconds(), DEFAULT_RETRY_SECONDS)
 
     def queues(self) -> list[str]:

@@ -78,7 +78,7 @@ class _Fields(NamedTuple):
 
     tags: NDArray[np.uint8]
     numbers: Integers
-    """The value of a varint, or the length of a length-delimited field."""
+    """For each protobuf field, its value if it is a varint, or its length if it is length-delimited."""
     starts: Integers
     """For each protobuf field, the byte offset just after its varint value or length prefix.
 
@@ -94,7 +94,7 @@ class _Decoded(NamedTuple):
     properties: list[pa.Array]
     origins: pa.Array
     has_deaths: list[bool]
-    """Whether each message is a dead letter. The list may be empty if none is."""
+    """For each message, whether it is a dead letter. The list may be empty if no message is one."""
 
 
 def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.RecordBatch]:

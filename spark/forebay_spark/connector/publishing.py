@@ -28,7 +28,7 @@ log = logging.getLogger(__name__)
 BATCH_MESSAGES = 1024
 WINDOW_MESSAGES = 16_384
 BURST_SECONDS = 0.1
-"""When the publishing rate is limited, the messages allowed for this many seconds are sent together."""
+"""Sets the burst size of rate-limited publishing: each burst has this many seconds' worth of messages."""
 
 
 class RateLimit:
@@ -89,16 +89,15 @@ class BatchPublisher:
     def publish_spool(self, identity: bytes, spool: MessageSpool, *, preserve_order: bool) -> None:
         """Publish all messages of a Spark task, and wait until the Store has confirmed them.
 
-        A retry of the task may get its rows in a different order. How it is deduplicated depends on `preserve_order`.
+        A retry of the task may get its rows in a different order. Without `preserve_order`, the messages are sorted
+        first. Every attempt then sends the same batches, and the Store deduplicates them.
 
-        Without it, the messages are sorted first. Every attempt then sends the same batches, and the Store deduplicates
-        them.
-
-        With it, the batches can differ between attempts, so the last message serves as a marker of completion. That
-        message is sent after all others are confirmed, under a publisher name that does not depend on the order. A
-        retry asks the Store for that publisher's last sequence number, which identifies the message. If there is one,
-        the retry sends only that message again, because one of its queues may have refused it. If the earlier attempt
-        stopped before its last message, a retry with a different order can publish duplicates.
+        With `preserve_order`, the batches can differ between attempts, so the last message serves as a marker of
+        completion. It is sent after all others are confirmed, under a publisher name that does not depend on the order.
+        A retry asks the Store for that publisher's last sequence number, which identifies the marker message. If the
+        Store has such a number, the retry sends only the marker message again, because one of its queues may have
+        refused it. If the earlier attempt stopped before its last message, a retry with a different order can publish
+        duplicates.
         """
         if not len(spool):
             return

@@ -11,7 +11,10 @@ from typing import Any, Self
 from forebay.pb.store.v1 import store_pb2 as pb
 
 LEVEL_POSITIONS = 1 << 48
-"""Number of positions in each priority level. Each level begins at a multiple of this."""
+"""Number of message positions reserved for each priority level of a queue.
+
+Each level's positions begin at a multiple of this number.
+"""
 
 
 @dataclass(frozen=True)
@@ -145,7 +148,7 @@ class QueueRanges:
                 yield level[part * len(level) // count : (part + 1) * len(level) // count]
 
     def to_json(self) -> dict[str, Any]:
-        """Return the form that is stored in checkpoints and archives."""
+        """Return these queue positions as a JSON-compatible dict, for storing in checkpoints and archives."""
         value = {"id": self.queue_id, "levels": _to_pairs(self.levels), "gaps": _to_pairs(self.gaps)}
         identity = {"incarnation": self.incarnation, "period": self.period}
         times = {"lastTimes": list(self.last_times)} if any(self.last_times) else {}

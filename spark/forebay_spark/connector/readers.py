@@ -38,7 +38,7 @@ class RangeReader:
         self._cores = options.get("cores", parse_count, cores)
 
     def read(self, partition: InputPartition | None) -> Iterator[pa.RecordBatch]:
-        """Yield the messages of a partition. Spark passes None if there are no partitions."""
+        """Yield the messages of a Spark partition. Nothing is yielded for None, which stands for no partitions."""
         if isinstance(partition, RangePartition):
             for page in read_partition(self._endpoint, partition, fail_on_loss=self._fail_on_loss):
                 yield select_columns(page, self._columns)

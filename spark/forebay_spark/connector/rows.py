@@ -89,12 +89,13 @@ def encode_rows(
 ) -> list[bytes]:
     """Encode each row as a serialized protobuf message. Raises `RowError`.
 
-    If `route` is given, it replaces each row's exchange and address. Otherwise, a row without an exchange goes to
-    `amq.topic` in `virtual_host`.
+    If `route` is given, its exchange replaces that of each row, and so does its address, if it has one. Otherwise, a
+    row without an exchange goes to `amq.topic` in `virtual_host`. `added_headers` are written after the row's own
+    headers, and so override those of the same name.
 
-    The fields are encoded one column at a time and then concatenated. Equal rows always give equal bytes. The result
-    matches protobuf's deterministic serialization, with two exceptions. An empty body is written explicitly.
-    `added_headers` are written after the row's own headers, and so override those of the same name.
+    The fields are encoded one column at a time and then concatenated. Equal rows always give equal bytes. These mostly
+    match protobuf's deterministic serialization, but an empty body or property is written explicitly, and a replaced
+    value may precede the one that replaces it.
     """
     address = route.address if route else None
     columns = dict(zip(map(str.lower, batch.schema.names), batch.columns, strict=True))
@@ -156,7 +157,10 @@ def _encode_headers(headers: pa.MapArray) -> pa.Array:
 
 
 def _delimited(field: int, contents: pa.Array) -> tuple[pa.Array, pa.Array]:
-    """Return the header and the contents of a length-delimited field, for each row."""
+    """Encode each of `contents` as the length-delimited protobuf field with the number `field`.
+
+    Return two arrays: the prefix of each field (its tag and length), and `contents` unchanged.
+    """
     return _encode_distinct(pc.binary_length(contents), partial(proto_wire.field_header, field)), contents
 
 

@@ -1,4 +1,4 @@
-"""The columns of a message."""
+"""Defines the Spark schema of the rows that represent a Store's messages."""
 
 from collections.abc import Callable
 
@@ -61,7 +61,7 @@ MQTT_ORIGIN_TYPE = StructType(
     ]
 )
 DEAD_LETTER = "dead_letter"
-"""Name of the optional column that says why a message was dead-lettered, and its earlier route."""
+"""Name of the optional column that says why a message was dead-lettered, and from which queue and address."""
 DEAD_LETTER_TYPE = StructType(
     [
         *(StructField(name, StringType()) for name in ("reason", "queue", "address", "exchange")),

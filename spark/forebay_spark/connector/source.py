@@ -22,7 +22,8 @@ FORMAT = "forebay.store"
 def start_session(builder: "SparkSession.Builder | None" = None) -> "SparkSession":
     """Get or create a Spark session, as `builder.getOrCreate()` does, and `register` the formats.
 
-    It uses the Java of the `spark` extra if there is no other, and is safe after calls of a Forebay client.
+    If no other Java is installed, this uses the one that comes with `forebay[spark]`. Java is started without a fork,
+    which could crash a process that has already used a Forebay client (gRPC).
 
     Args:
         builder: The session's settings. Default: `SparkSession.builder`.
@@ -64,7 +65,7 @@ class StoreSource(DataSource):
         return FORMAT
 
     def schema(self) -> StructType:
-        """Return the columns of a message."""
+        """Return the Spark schema of message rows, including the optional columns that the options turn on."""
         # The readers validate the values.
         return schema_with(lambda option: self.options.get(option, "").strip().lower() == "true")
 
@@ -88,7 +89,7 @@ class StoreSource(DataSource):
         return BatchWriter(self.options, schema, overwrite=overwrite)
 
     def streamWriter(self, schema: StructType, overwrite: bool) -> DataSourceStreamArrowWriter:
-        """Create the writer for `DataFrame.writeStream`. Every output mode appends."""
+        """Create the writer for `DataFrame.writeStream`. It appends messages whatever the query's output mode."""
         check_stream_writing()
         from forebay_spark.connector.writers import StreamWriter
 

@@ -1,4 +1,4 @@
-"""The streaming reader, which needs Spark 4.2."""
+"""The reader for `spark.readStream` on a Store's queues. It needs Spark 4.2."""
 # ruff: noqa: N802 - Spark names the methods
 
 import logging
@@ -38,8 +38,8 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
     batch that Spark has committed.
 
     Each offset holds both the start and the end of its batch, so that a repeated batch has the same rows. The offset
-    also holds the owner name under which the query consumes the queues. Only a query with the same checkpoint can
-    therefore continue reading.
+    also holds the owner name under which the query consumes the queues. Another query can therefore continue reading
+    only if it has the same checkpoint, or specifies that name in the option `claim`.
     """
 
     def __init__(self, options: Mapping[str, str], schema: StructType, cores: int = 1) -> None:
@@ -82,10 +82,11 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         self._available_now = True
 
     def latestOffset(self, start: Offset, limit: ReadLimit) -> Offset:
-        """Remove the batch that ends at `start` from the queues, and return the next batch's offset.
+        """Remove the previous batch, which ends at `start`, from the queues, and return the next batch's end offset.
 
-        Removing it is safe, because Spark calls this method only after it has committed that batch. It is not left to
-        `commit`, which Spark calls only when another batch follows. The last batch would then stay in the queues.
+        A read-only query removes nothing. The removal is safe because Spark calls this method only after it has
+        committed the previous batch. The method `commit` cannot do the removal, because Spark calls it only when
+        another batch follows. The final batch would then stay in the queues.
         """
         last = self._attach(start)
         if self._warns_of_removal and start == self.initialOffset():
@@ -174,7 +175,10 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         return {queue: self._cursors[queue].with_last_times(states[queue][0], span) for queue, span in batch.items()}
 
     def _ends_by_time(self, backlog: Batch, max_rows: int) -> dict[str, list[int]]:
-        """Return where a batch of the `max_rows` earliest unread messages ends, by queue and priority level."""
+        """Return the end positions of a batch that consists of the `max_rows` earliest unread messages.
+
+        The result has, for each queue, one position per priority level.
+        """
         assert self._connection is not None  # noqa: S101 - `_attach` has connected
         lanes = {
             (queue, level.start): QueueLane(self._connection, queue, ranges.incarnation, level)
@@ -242,7 +246,7 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
 
     @contextmanager
     def _claimed(self, *, recorded: bool) -> Iterator[None]:
-        """Hold the exclusive right to consume the queues while the `with` block runs.
+        """Hold the exclusive right to consume the queues while the `with` block runs, unless the query is read-only.
 
         `recorded` says whether the checkpoint already has an offset. If so, the right is kept afterwards. If not, a
         newly acquired right is released again. The query could still fail to start, for example in another source, and

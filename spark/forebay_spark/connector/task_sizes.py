@@ -1,9 +1,9 @@
-"""Sizes the tasks of a batch from its rows and the executors' cores."""
+"""Chooses how many rows each Spark task of a batch reads, given the row count and the number of cores."""
 
 MIN_TASK_ROWS = 5000
-"""Minimum rows per task when splitting only to occupy more cores.
+"""Minimum rows per task when a batch is split into extra tasks just to keep more cores busy.
 
-Starting a smaller task takes longer than its work.
+A smaller task would take longer to start than to do its work.
 """
 
 

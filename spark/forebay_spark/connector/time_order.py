@@ -12,7 +12,10 @@ K = TypeVar("K")
 
 
 class Prefix(NamedTuple):
-    """The count and the end of the first few unread messages in one priority level of a queue."""
+    """Describes the first few unread messages in one priority level of a queue.
+
+    It has their count, their end position, and the receive time of the last one.
+    """
 
     rows: int = 0
     end: int = 0

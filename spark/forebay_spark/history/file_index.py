@@ -26,7 +26,7 @@ class SeriesPieces:
         return len(self._pieces)
 
     def add(self, piece: Piece) -> None:
-        """Add one file's range of rows."""
+        """Add an entry for one data file's messages to this index."""
         insort(self._pieces, piece, key=_order)
 
     def remove(self, piece: Piece) -> None:
@@ -34,7 +34,7 @@ class SeriesPieces:
         del self._pieces[bisect_left(self._pieces, _order(piece), key=_order)]
 
     def ending_after(self, position: int) -> list[Piece]:
-        """Return the per-file row ranges that contain this message position or a later one."""
+        """Return the index entries of the data files that hold a message at `position` or at a later position."""
         return self._pieces[bisect_left(self._pieces, (position + 1, ""), key=_order) :]
 
 
@@ -53,8 +53,8 @@ class FileIndex:
     def update(self, files: Iterable[TableFile], paths: Collection[str] | None) -> None:
         """Update the index so that, among `paths`, it has exactly the files in `files`.
 
-        If `paths` is None, `files` replaces the whole index. A file that stays in the index keeps its cached
-        information.
+        If `paths` is None, `files` replaces the whole index. Files without a queue are left out. A file that stays in
+        the index keeps its cached information.
         """
         live = {file.logged_path: file for file in files if file.queue}
         for path in list(self._files if paths is None else paths):

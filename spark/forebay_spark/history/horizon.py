@@ -16,7 +16,10 @@ _MICROSECONDS = 1_000_000
 
 
 class Horizon(NamedTuple):
-    """The receive times that a query must not read yet, because one queue is not archived that far."""
+    """The range of message receive times that a streaming query must not read yet.
+
+    The query waits because one of the queues has not been archived up to those times.
+    """
 
     times: range
     """The receive times that the query must not read yet, in microseconds since the epoch.
@@ -64,7 +67,10 @@ class Horizons:
         return Horizon(range(first + 1, stop), earliest)
 
     def note_wait(self, frontier: Frontier) -> None:
-        """Warn that the query is waiting for a queue's archive job, if that job is overdue."""
+        """Log a warning, once, that the query is waiting for a queue whose archive job is overdue.
+
+        Nothing is logged until the job is more than twice `HEARTBEAT_SECONDS` past its deadline.
+        """
         remaining = frontier.due + self._patience - self._clock()
         if self._clock() > frontier.due + 2 * HEARTBEAT_SECONDS and self._is_new_warning(frontier._replace(due=0)):
             log.warning(

@@ -19,8 +19,9 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 class LastMessages:
     """Detects that a restore of a Store has replaced messages that a streaming query has already read.
 
-    It records the receive time of the last message read from each priority level of each queue. With the next batch, it
-    checks that the message at that position still has that time.
+    It records the receive time of the last message read from each priority level of each queue, unless that message is
+    already archived. With the next batch that reads the level, it checks that the message at that position still has
+    that time.
 
     Methods raise `ForebayError` and `OSError`.
     """

@@ -26,7 +26,7 @@ The priority level is not stored, because it is encoded in each position.
 
 
 class Series(NamedTuple):
-    """One priority level of one queue, within one incarnation: a restored or recreated queue starts a new series."""
+    """Identifies one priority level of one queue. A restored or recreated queue counts as a different queue."""
 
     queue: str
     origin: str
@@ -91,7 +91,7 @@ class Offset:
         return [range(start, stop) for start, stop in pairwise([span.start, *cuts, span.stop])]
 
     def to_json(self) -> dict[str, Any]:
-        """Return the form that is stored in checkpoints."""
+        """Return this offset as a JSON-compatible dict, for storing in a Spark checkpoint."""
         ends = _nested({series: [end] for series, end in self.ends.items()})
         last_times = [[*series, time] for series, time in sorted(self.last_times.items())]
         optional = {name: value for name, value in (("cuts", _nested(self.cuts)), ("lastTimes", last_times)) if value}

@@ -37,7 +37,7 @@ class Piece(NamedTuple):
     positions: range
     rows: int
     last_time: int
-    """No message in this range of rows was received later than this time, in microseconds since the epoch."""
+    """An upper bound on the receive times of these rows, in microseconds since the epoch."""
     is_whole_file: bool
 
 
@@ -52,9 +52,10 @@ class PieceReader:
         self._file_system = files.open()
 
     def pieces(self, file: TableFile) -> list[Piece]:
-        """Return a file's row ranges, one for each queue incarnation and priority level.
+        """Return a `Piece` for each priority level that has rows in a data file.
 
-        The file is opened only if its statistics are not enough.
+        Rows from before and after the queue was restored or recreated get separate pieces. The file is opened only if
+        its statistics do not provide this information.
         """
         if file.rows and file.positions and file.times:
             level = file.positions[0] >> LEVEL_BITS

@@ -1,4 +1,4 @@
-"""Decides where a batch ends, and divides it among tasks."""
+"""Plans the micro-batches of the source `forebay.table`: where each ends, and how it is split into tasks."""
 
 from bisect import bisect_left
 from collections.abc import Callable, Mapping
@@ -62,7 +62,10 @@ class _Unread(NamedTuple):
 
 
 class _Span(NamedTuple):
-    """A batch's positions in one priority level of a queue, split into those in the table and those still queued."""
+    """The message positions that a batch reads in one priority level of a queue.
+
+    They are split into those to read from the table and those to read from the live queue.
+    """
 
     stored: range
     pieces: list[Piece]
@@ -215,8 +218,9 @@ class Planner:
     def _frontiers(self) -> list[Frontier]:
         """Return the receive time up to which each queue is archived, for queues that can delay the query.
 
-        Queues that the query also reads directly from their Store are left out. The list is empty if there is only one
-        queue with one priority level, since nothing can then be read out of order.
+        Queues that the query also reads directly from their Store are left out, as are entries under a Store's former
+        name. The list is empty if there is only one queue with one priority level, since nothing can then be read out
+        of order.
         """
         wanted = self._settings.queues
         frontiers = [front for front in self._snapshot.frontiers() if not wanted or front.queue in wanted]
@@ -235,7 +239,8 @@ class Planner:
     ) -> dict[Series, _Unread]:
         """Return the part of the unread messages that the query may read now.
 
-        A message must wait while any queue may still archive a message with an earlier receive time.
+        A message must wait while a queue in `frontiers` may still archive a message with an earlier receive time. It
+        does not wait for an archive job that has been overdue for longer than `maxArchiveDelay`.
         """
         self.awaited = None
         if not (horizon := self._horizons.find(frontiers)):

@@ -1,4 +1,4 @@
-"""The streaming reader of a table, which needs Spark 4.2."""
+"""The reader for `spark.readStream` on an archive's Delta table. It needs Spark 4.2."""
 # ruff: noqa: N802 - Spark names the methods
 
 import logging
@@ -24,7 +24,7 @@ log = logging.getLogger(__name__)
 Json = dict[str, Any]
 
 IDLE_SECONDS = 0.2
-"""Seconds between polls while there are no new rows. By default, Spark would poll every 10 ms."""
+"""Minimum seconds between polls while there are no new rows. By default, Spark would poll every 10 ms."""
 MAX_IDLE_SECONDS = 3.0
 """Maximum seconds between polls of a table in object storage, which bills each request."""
 BACKOFF_FACTOR = 1.5
@@ -68,7 +68,7 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         self._available_now = True
 
     def latestOffset(self, start: Json, limit: ReadLimit) -> Json:
-        """Return the end of the next batch."""
+        """Plan the next micro-batch, and return its end offset. Return `start` if there is nothing to read yet."""
         time.sleep(max(self._next_look - time.monotonic(), 0))
         last = Offset.from_json(start)
         if not last.ends:
@@ -115,7 +115,7 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         return [] if start == end else self._planner().tasks(Offset.from_json(start), Offset.from_json(end))
 
     def read(self, partition: InputPartition | None) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of a task."""
+        """Yield the rows of one Spark partition of a micro-batch."""
         if isinstance(partition, Task):
             yield from partition.read(self._schema)
 
@@ -140,6 +140,9 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         self._table_pause = min(self._table_pause * BACKOFF_FACTOR, MAX_IDLE_SECONDS)
 
     def _planner(self) -> Planner:
-        """Open the table on first use, because Spark also creates readers only to send them to the executors."""
+        """Return the query's planner, which is created, and opens the table, on first use.
+
+        The constructor does not do this, because Spark also creates readers just to send them to the executors.
+        """
         self._opened = self._opened or Planner(self._settings, self._schema, self._tails)
         return self._opened

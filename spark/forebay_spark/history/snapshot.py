@@ -99,11 +99,17 @@ class Snapshot:
         return self._commit != before
 
     def series(self, queue: str) -> Collection[Series]:
-        """Return each combination of incarnation and priority level for which the table has rows of a queue."""
+        """Return the priority levels of a queue for which the table has rows.
+
+        If the queue was restored or recreated, the levels from before and after that are listed separately.
+        """
         return self._files().series(queue, self.reader).keys()
 
     def pieces(self, series: Series, positions: range, since: int | None) -> list[Piece]:
-        """Return the per-file row ranges that can contain these positions, ordered by their first positions."""
+        """Return the parts of data files that may hold these positions of `series`, a priority level of a queue.
+
+        With `since`, parts that have only earlier receive times are left out. The result is sorted by first position.
+        """
         pieces = self._files().series(series.queue, self.reader).get(series)
         return select_pieces(pieces.ending_after(positions.start), positions, since) if pieces else []
 

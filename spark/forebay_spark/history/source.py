@@ -34,7 +34,10 @@ class TableSource(DataSource):
         return select_columns(Snapshot(TableAccess.of(settings.root)).schema, settings)
 
     def reader(self, schema: StructType) -> DataSourceReader:
-        """Refuse `spark.read`, for which Spark's own Parquet reader is faster."""
+        """Raise `OptionError`, because this source supports only streaming reads.
+
+        For batch reads, Spark's own Parquet reader is faster.
+        """
         raise OptionError(f"{TABLE_FORMAT} is a stream: use spark.readStream, or forebay_spark.archive.read_archive")
 
     def streamReader(self, schema: StructType) -> DataSourceStreamReader:

@@ -29,7 +29,10 @@ def select_columns(table: pa.Schema, settings: Settings) -> StructType:
 
 
 def check_columns(table: pa.Schema, query: pa.Schema) -> None:
-    """Check that the table has every column that a query reads, with a matching type. Raises `OptionError`."""
+    """Check that the table has the columns that a query reads, with matching types. Raises `OptionError`.
+
+    The optional columns do not have to exist in the table yet.
+    """
     available = _available(table)
     for field in query:
         stored = available.get(field.name.lower())
@@ -44,8 +47,8 @@ def check_columns(table: pa.Schema, query: pa.Schema) -> None:
 def check_followable(rules: TableRows, query: pa.Schema) -> None:
     """Raise `OptionError` if the query cannot read unarchived messages directly from a Store.
 
-    It cannot if the table has constraints, or if the query selects computed columns. Only the archive job can evaluate
-    those.
+    It cannot if the table has constraints, or if the query selects a computed column or one that depends on it, such as
+    `body_error`. Only the archive job can evaluate those.
     """
     remedy = "omit the option store, to get each row once it is archived"
     if rules.constraints:

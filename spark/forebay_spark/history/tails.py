@@ -21,7 +21,8 @@ log = logging.getLogger(__name__)
 class Archived(NamedTuple):
     """How far the archive job has read one priority level of a queue.
 
-    If the table lacks a row before `end`, that row was deleted or violated a constraint.
+    A message before the position `end` that is not in the table will not be added later. For example, it has expired,
+    was deleted, or violated a constraint.
     """
 
     store: str
@@ -37,7 +38,10 @@ class Tail(NamedTuple):
 
 
 def archived_series(snapshot: Snapshot, queue: str) -> dict[Series, Archived]:
-    """Return how far the archive has read each priority level of a queue. Raises `ArchiveError`."""
+    """Return how far the archive has read each priority level of a queue. Raises `ArchiveError`.
+
+    Progress that was recorded without the queue's incarnation ID is left out.
+    """
     found: dict[Series, Archived] = {}
     for store, progress in snapshot.record(queue).items():
         if not (progress.ranges and progress.ranges.incarnation):
@@ -122,7 +126,7 @@ class Tails:
             self._connections.popitem()[1].close()
 
     def _report_missing(self, missing: set[tuple[str, str]], found: Collection[str]) -> None:
-        """Log a warning for each of the query's queues that a Store does not have.
+        """Log a warning for each of the query's queues that a Store lacks, unless it was missing at the last poll too.
 
         Raises `OptionError` if a Store has none of the query's queues.
         """

@@ -100,7 +100,10 @@ class QueueStep(TableStep):
 
 @dataclass
 class Task(InputPartition):
-    """Reads one range of positions in a queue's priority level: first the archived rows, then those still queued."""
+    """A Spark partition that reads a range of positions in one priority level of a queue.
+
+    It reads the archived messages first, and then those that are still in the queue.
+    """
 
     steps: Sequence[TableStep]
 

@@ -73,7 +73,8 @@ def archive(
 ) -> JobResult:
     """Validate the options, and archive each queue that they name.
 
-    If one queue fails, the remaining queues are still archived.
+    If archiving one queue fails, the remaining queues are still archived. However, a one-time run on a single Store
+    first checks all its queues, and fails without archiving anything if one cannot be accessed.
     """
     check(options)
     sources = resolve_sources(options.store, options.tls, options.queue)

@@ -116,7 +116,7 @@ def _is_selected(options: argparse.Namespace, queues: Collection[str], file: Tab
 
 
 def _check_same_definition(history: SchemaHistory, queues: Sequence[str], given: Sequence[Column]) -> None:
-    """Raise `OptionError` if one of the `given` columns is currently defined differently in two queues.
+    """Raise `OptionError` if one of the `given` columns currently has different paths or expressions in two queues.
 
     One new definition would not be right for both, so the user must select a queue.
     """

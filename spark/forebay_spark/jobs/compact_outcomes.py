@@ -22,7 +22,7 @@ from forebay_spark.storage import check_parquet_output
 
 
 def check(options: argparse.Namespace) -> None:
-    """Raise `OptionError` for a location that cannot hold plain Parquet files."""
+    """Raise `OptionError` if the output is on Azure or Google Cloud, where plain Parquet is not supported."""
     check_parquet_output(options.to)
 
 
@@ -82,7 +82,7 @@ def _compact(
 
 
 def _line_counts(lines: DataFrame) -> tuple[Counter[str], Counter[str]]:
-    """Count all lines, and the damaged ones, by file name."""
+    """Return two counters, keyed by log file name: the number of all lines, and the number of invalid lines."""
     read, damaged = Counter[str](), Counter[str]()
     for name, invalid, count in lines.groupBy("file", is_damaged()).count().collect():
         read[name] += count

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def check(options: argparse.Namespace) -> None:
-    """Raise `OptionError` for a location that cannot hold plain Parquet files."""
+    """Raise `OptionError` if the archive is on Azure or Google Cloud, where plain Parquet is not supported."""
     check_parquet_output(options.output)
 
 

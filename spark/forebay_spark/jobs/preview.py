@@ -1,7 +1,7 @@
 """Show how a sample of messages from a queue or a table would be converted to table rows.
 
-The job proposes a schema for the message bodies, and shows the resulting rows and the values that do not fit. It
-changes nothing in the queue or the table. Spark is started only if the schema has computed columns.
+Without --schema, the job proposes a schema for the message bodies. It shows the resulting rows and the values that do
+not fit, and changes nothing in the queue or the table. Spark is started only if the schema has computed columns.
 """
 
 import argparse

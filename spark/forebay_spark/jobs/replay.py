@@ -1,7 +1,8 @@
 """Publish archived messages to a Store again, selected by queue, time range or SQL predicate.
 
-The messages of each queue are published in the order in which they were received, and stay in their original virtual
-host. They get headers that identify them as replayed, so that this archive does not store them a second time.
+The messages of each queue are published in the order in which they were received. They stay in their original virtual
+host, unless the target queue or exchange names another. They get headers that identify them as replayed, so that this
+archive does not store them a second time.
 """
 
 import argparse
@@ -34,7 +35,7 @@ from forebay_spark.storage import ArrowFiles, arrow_files, lacks_connector, open
 log = logging.getLogger(__name__)
 
 MAX_TASKS = 64
-"""Maximum number of tasks, and so of queues that are published at once."""
+"""Maximum number of Spark tasks in a replay, and thus the maximum number of queues replayed concurrently."""
 MIN_RATE = 0.001
 
 

@@ -108,7 +108,10 @@ class ServedLog(OutcomeLogClient):
         self._options = {"outfeed": endpoint.address, "tls": str(endpoint.tls or "")}
 
     def lines(self, session: SparkSession) -> DataFrame:
-        """Read the `forebay.outcomes` data source."""
+        """Read the Outfeed's finished log files over gRPC, as a DataFrame with one row per line.
+
+        The line is in the column `value`, and the file's name in `file`.
+        """
         session.dataSource.register(OutcomesSource)
         lines = session.read.format(FORMAT).options(**self._options).load()
         return lines.withColumn("value", sf.col("value").cast("string"))

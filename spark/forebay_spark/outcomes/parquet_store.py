@@ -4,9 +4,10 @@ Rows are added by atomically replacing a file with one that has both the old and
 exactly once. Adding the same rows again creates no duplicates, so a run that was killed before deleting its input can
 be repeated. The driver, the executors and all readers must share a file system or a bucket.
 
-A lock keeps out concurrent runs, but a request from a run that has lost the lock can still arrive late. A late write
-does no harm, because a file is replaced only if it is unchanged since it was read. A late deletion can affect only
-temporary files. The run that owns those files then fails before it deletes its input.
+A lock keeps out concurrent runs, but a request from a run that has lost the lock can still arrive late. If the storage
+supports conditional writes, a late write does no harm, because a file is replaced only if it is unchanged since it was
+read. A late deletion can affect only temporary files. The run that owns those files then fails before it deletes its
+input.
 """
 
 import sys
@@ -52,10 +53,13 @@ class StagedMerge:
 
 
 class OutcomeStore:
-    """A directory of outcome tables. Its methods raise `OSError`."""
+    """Reads and updates the Parquet tables that are built from an Outfeed's log of article outcomes.
+
+    Methods raise `OSError`.
+    """
 
     def __init__(self, session: SparkSession, directory: Location) -> None:
-        """Open the store. Raises `OptionError` or `StorageError` if a bucket cannot be used."""
+        """Open the directory of outcome tables. Raises `OptionError` or `StorageError` if its bucket is unusable."""
         self._session = session
         self._directory = directory
         self._storage = open_storage(session, directory)
@@ -113,7 +117,8 @@ class OutcomeStore:
         """Replace the table's files with the merged temporary files, durably and one at a time.
 
         If this is interrupted, the next run adds the remaining rows. Raises `ConflictError` if another run has changed
-        a file since it was read for the merge.
+        a file since it was read for the merge. That check is skipped if the storage does not support conditional
+        writes.
         """
         for target, staged in merge.files.items():
             check_lock()

@@ -59,7 +59,10 @@ def parse_lines(lines: DataFrame) -> DataFrame:
 
 
 def is_damaged() -> Column:
-    """Return a condition that matches lines that are neither an outcome nor a backlog sample."""
+    """Return a Spark condition that is true for invalid lines of the outcome log.
+
+    A valid line has either an article's outcome or a sample of a peer's backlog size.
+    """
     incomplete = sf.col("line.message_id").isNull() | sf.col("line.outcome").isNull()
     return sf.col("line.time").isNull() | sf.col("line.peer").isNull() | (incomplete & sf.col("line.backlog").isNull())
 

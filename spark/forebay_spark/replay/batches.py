@@ -17,7 +17,10 @@ POSITION_INTERVAL = 10_000
 Fixed boundaries let a repeated replay send the same batches, which the Store can then deduplicate.
 """
 MAX_ROWS, MAX_BYTES = 20_000, 16 << 20
-"""Maximum rows and body bytes of a batch. It ends with the row that reaches either limit."""
+"""The limits on the rows and on the body bytes in one batch of replayed messages.
+
+A batch ends with the row that reaches either limit.
+"""
 
 
 def divide(tables: Iterable[pa.Table]) -> Iterator[pa.RecordBatch]:

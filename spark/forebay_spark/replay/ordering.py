@@ -36,7 +36,10 @@ ROW_SCHEMA = pa.schema(
         ("body", pa.large_binary()),
     ]
 )
-"""The columns that a replay needs. The timestamp is in microseconds. Optional columns follow where rows have them."""
+"""The Arrow schema of the archived messages that a replay reads. `timestamp` is in microseconds.
+
+Optional columns, such as the message properties, are appended if any of the rows has a value for them.
+"""
 ORDER = ("timestamp", "position", "store", "incarnation")
 MAX_BUFFERED_BYTES = 256 << 20
 READ_BYTES, READ_ROWS = 16 << 20, 65_536
@@ -172,7 +175,7 @@ class _Window:
 
 
 def conform(batch: pa.RecordBatch) -> pa.Table:
-    """Convert archived rows to `ROW_SCHEMA`. A Store or incarnation that was not recorded becomes empty."""
+    """Convert archived rows to `ROW_SCHEMA`. Missing values of `store` and `incarnation` become empty strings."""
     columns = dict(zip(batch.schema.names, batch.columns, strict=True))
     columns["timestamp"] = columns["timestamp"].cast(TIMESTAMP, safe=False)
     for name in ("store", "incarnation"):

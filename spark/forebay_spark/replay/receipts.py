@@ -1,6 +1,7 @@
-"""Writes a file into an archive when a replay of its messages has completed, so it is not run twice.
+"""Records in an archive that a run-once replay of its messages has completed, so that it is not run twice.
 
-A Store also deduplicates a repeated replay, but only for as long as it remembers the publisher. The file lasts longer.
+A Store also deduplicates a repeated replay, but only for as long as it remembers the publisher. The file in the archive
+lasts longer.
 """
 
 import json

@@ -19,11 +19,11 @@ SERIES = ("#3b6fb6", "#d9822b", "#3f9b5b", "#b8485a", "#7d5ba6", "#8c6d46", "#d0
 REST = "#9aa0a6"
 """The gray used in plots for all data series that get no color of their own."""
 VARIABLES = {**{color: f"--series-{number}" for number, color in enumerate(SERIES, 1)}, REST: "--rest"}
-"""The CSS variable for each color."""
+"""Maps each data series color to the name of the CSS variable that replaces it in the report's page."""
 INK = "#bb0001"
-"""Placeholder that is replaced with the page's text color."""
+"""A placeholder color for text in plots. In the SVG, it is replaced with the page's text color."""
 FAINT = "#bb0002"
-"""Placeholder that is replaced with the page's grid line color."""
+"""A placeholder color for grid lines and axes. In the SVG, it is replaced with the page's grid line color."""
 _COLORS = {
     INK: "currentColor",
     FAINT: "var(--faint, #dfe3e8)",

@@ -22,7 +22,7 @@ HOUR = timedelta(hours=1)
 DAY = 86_400
 EPOCH = date(1970, 1, 1)
 FEW_DAYS = 2
-"""Periods up to this many days get a tick every six hours."""
+"""A plot that covers at most this many days gets a tick on its time axis every six hours."""
 Line = Mapping[datetime, int]
 
 
@@ -34,7 +34,7 @@ class Bar(NamedTuple):
 
 
 def colors(summary: ReportSummary) -> dict[str, str]:
-    """Return a color for each named peer, plus one shared by all others."""
+    """Return a color for each peer that is plotted individually, plus one color that any other peers share."""
     found = dict(zip(summary.named, SERIES, strict=False))
     return found if len(summary.peers) == len(found) else {**found, OTHERS: REST}
 

@@ -14,9 +14,9 @@ FINAL_REPLIES = (ACCEPTED, "refused", "rejected")
 """The outcomes with which an NNTP peer finally answers an offered article, so that it is not offered again."""
 ORDER = (*FINAL_REPLIES, "deferred", "failed", "missing", "expired", "dropped", "dead-lettered")
 TOP = 12
-"""Number of rows in the report's two rankings: reasons for unaccepted articles, and busiest newsgroups."""
+"""Maximum number of rows in the report's two rankings: reasons for unaccepted articles, and busiest newsgroups."""
 MAX_POINTS = 240
-"""Target number of points in a backlog series. Each point is the peak of its interval."""
+"""Target number of points in the plot of a peer's backlog size. Each shows the peak within its time interval."""
 INTERVAL_MINUTES = (1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440)
 """The bucket lengths, in minutes, that the backlog plot can use. Each divides a day evenly."""
 MAX_NAMED_PEERS = 8
@@ -170,7 +170,7 @@ def _groups(accepted: DataFrame) -> list[GroupTotal]:
 
 
 def _interval_start(milliseconds: int) -> Column:
-    """Return the start of the interval that contains a row, in milliseconds since the epoch."""
+    """Return a Spark column with each row's `time` in Unix milliseconds, rounded down to a multiple of the argument."""
     return sf.unix_millis("time") - sf.unix_millis("time") % milliseconds
 
 

@@ -26,7 +26,10 @@ def location(text: str) -> Location:
 
 
 def spark_property(text: str) -> tuple[str, str]:
-    """Parse `KEY=VALUE`. Raises `ArgumentTypeError`, without the value, which may be a secret."""
+    """Parse a Spark property given as `spark.NAME=VALUE`. Raises `ArgumentTypeError`.
+
+    The error's text omits the value, which may be a secret.
+    """
     key, separator, value = text.partition("=")
     if not separator or not key.startswith("spark."):
         raise ArgumentTypeError(f"invalid property {key!r}: specify spark.NAME=VALUE")

@@ -118,7 +118,10 @@ def _refuse_credentials(text: str, scheme: str, authority: str) -> None:
 
 
 def missing_file_problem(file: str, *, on_driver: bool) -> str:
-    """Return the error text for a listed file that an executor cannot find. `on_driver` says whether the driver can."""
+    """Return the error text for a file that the driver has listed, but that an executor cannot find.
+
+    `on_driver` says whether the driver can still find the file.
+    """
     if on_driver:
         return f"an executor cannot find {file}: {SHARING_REMEDY}"
     return f"{file} was removed after it was listed, e.g. by a merge of small files: run the job again"

@@ -11,7 +11,10 @@ POLL_INTERVAL = 1.0
 
 @contextmanager
 def progress(unit: str, total: int, done: Callable[[], int]) -> Iterator[None]:
-    """Print "N of `total`" whenever `done()` changes while the block runs, and once when it ends."""
+    """Print progress to standard error, as "N of `total` `unit`", while the `with` block runs.
+
+    N is the result of `done()`. A line is printed when it changes, and once more when the block ends.
+    """
     finished = threading.Event()
 
     def report() -> None:

@@ -1,4 +1,7 @@
-"""The result line: the JSON object that a job prints last and that the operator copies into the status."""
+"""Formats a job's result as the line of JSON that the job prints last.
+
+The operator copies this result into the status of the job's resource.
+"""
 
 import json
 import sys

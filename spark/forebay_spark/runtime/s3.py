@@ -63,7 +63,7 @@ def s3_settings(environment: Mapping[str, str]) -> dict[str, str]:
 
 
 def check_keys(environment: Mapping[str, str]) -> None:
-    """Raise `OptionError` unless the environment has both an AWS access key ID and a secret access key."""
+    """Raise `OptionError` unless the environment selects an IAM role, or has both an access key ID and a secret key."""
     if unset := unset_keys(environment):
         raise OptionError(
             f"S3 needs credentials: set {' and '.join(unset)} in the environment, or in the Secret of a "

@@ -31,7 +31,7 @@ def hadoop_version() -> str:
 
 
 def cache_directory() -> Path:
-    """Return the default directory for the libraries."""
+    """Return the default directory into which the Java libraries for S3 are downloaded."""
     cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
     return cache / "forebay" / f"hadoop-aws-{hadoop_version()}"
 
@@ -42,7 +42,10 @@ def is_installed(directory: Path) -> bool:
 
 
 def extra_jars() -> list[Path]:
-    """Return the libraries to add to Spark's class path. Raises `JobError` if they are not installed."""
+    """Return the JAR files for S3 that must be added to Spark's class path; none if Spark already has them.
+
+    Raises `JobError` if they are not installed.
+    """
     if is_installed(spark_jars()):
         return []
     if not is_installed(cache_directory()):

@@ -174,7 +174,10 @@ def _get_or_create(builder: "SparkSession.Builder") -> "SparkSession":
 
 
 def _spawn_ignoring_interrupts(command: list[str], **options: Any) -> "subprocess.Popen[bytes]":
-    """Start a process that ignores Ctrl-C, using a shell instead of PySpark's `preexec_fn`, which forces a fork."""
+    """Start a process like `subprocess.Popen`, but without PySpark's `preexec_fn`, which would force a fork.
+
+    PySpark uses that function to make the process ignore Ctrl-C. A shell wrapper does this instead.
+    """
     if options.pop("preexec_fn", None):
         command = ["bash", "-c", 'trap "" INT; exec "$@"', "bash", *command]
     return subprocess.Popen(command, **options)

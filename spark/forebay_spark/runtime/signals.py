@@ -29,7 +29,10 @@ def stop_on_sigterm(stop: threading.Event, spark: "SparkSession | None") -> Iter
 
 @contextmanager
 def _handle_in_jvm(stop: threading.Event, jvm: Any) -> Iterator[None]:
-    """Replace the JVM's handler, which would stop Spark and exit with status 143 without telling Python."""
+    """Set `stop` if the JVM receives SIGTERM during the `with` block.
+
+    This replaces the JVM's own handler, which would stop Spark and exit with status 143 without telling Python.
+    """
     received = jvm.java.util.concurrent.CountDownLatch(1)
     interface = jvm.java.lang.Class.forName("sun.misc.SignalHandler")
     # A handler written in Python would need Py4J's callback server, which opens another port.

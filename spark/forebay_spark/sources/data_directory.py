@@ -53,7 +53,10 @@ class DataDirectory:
 
     @property
     def snapshot(self) -> Path | None:
-        """The index snapshot of a clean shutdown, or None if the service is running or was killed."""
+        """The path of the snapshot of the message index that the service writes at a clean shutdown.
+
+        It is None if there is no snapshot, as when the service is running or was killed.
+        """
         file = self.messages / "index.snapshot"
         return file if file.exists() else None
 

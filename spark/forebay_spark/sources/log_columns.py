@@ -19,7 +19,10 @@ _BODY = np.dtype(
 
 
 class LogColumns(NamedTuple):
-    """The article records in one segment file of an Outfeed's feed log, as NumPy columns ordered by slot."""
+    """The article records in one segment file of an Outfeed's log of articles, as NumPy columns.
+
+    They are ordered by slot, which is an article's index within the segment.
+    """
 
     data: bytes
     """The content of the segment file."""
@@ -28,7 +31,7 @@ class LogColumns(NamedTuple):
     """Offset in `data` of each message ID, including its angle brackets."""
     ends: Numbers
     bits: NDArray[np.uint8]
-    """For each article in the log segment, a little-endian bitmap with one bit per peer."""
+    """For each article, a little-endian bitmap of the peers that were chosen for it when it was accepted."""
 
     def message_ids(self, wanted: list[int]) -> Iterator[bytes]:
         """Yield the message IDs of the selected records. `wanted` has one value per record, nonzero to select it."""

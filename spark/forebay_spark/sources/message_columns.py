@@ -1,6 +1,6 @@
-"""Table rows as NumPy columns, for verification tasks.
+"""Holds rows of the `forebay.messages` tables as NumPy columns, for the tasks that verify a message store.
 
-Arrow batches would be slower for these tasks and would make every worker import pandas.
+Arrow batches would be slower for these tasks, and would make every worker import pandas.
 """
 
 from collections.abc import Mapping
@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 
 class MessageColumns(NamedTuple):
-    """Message IDs with integer columns of the same length."""
+    """A batch of rows about messages, as NumPy arrays: the message IDs, and integer columns of the same length."""
 
     ids: NDArray[np.void]
     columns: Mapping[str, NDArray[np.int64]]

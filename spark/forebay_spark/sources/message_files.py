@@ -1,7 +1,8 @@
 """Reads the `records` table of `forebay.messages`, which lists the contents of the message files.
 
-Each row describes a stored record or a damaged byte range, and every checksum is verified. The columns are `file`,
-`place` (the offset), `octets` (the size including the record header), `stamp`, `id` and `state`.
+Each row describes a stored record, a damaged byte range, or a file that was deleted before it could be read. Every
+checksum is verified. The columns are `file`, `place` (the offset), `octets` (the size including the record header),
+`stamp`, `id` and `state`.
 
 An Outfeed also keeps copies of feed log records in these files. Those copies are not listed.
 """
@@ -56,7 +57,10 @@ class MessageFiles:
         self._first = first
 
     def parts(self, count: int) -> list[FileGroup]:
-        """Divide the files into about `count` parts or more. Raises `FormatError` for a newer format."""
+        """Divide the message files into groups, one per Spark task, aiming for at least `count` groups.
+
+        Raises `FormatError` if the files have a newer format.
+        """
         sizes = {number: size for number, size in self._directory.sizes().items() if number >= self._first}
         limit = min(MAX_PART_BYTES, sum(sizes.values()) // count)
         marker = self._marker(sizes)
@@ -70,7 +74,8 @@ class MessageFiles:
     def batches(self, files: FileGroup) -> Iterator[MessageColumns | pa.RecordBatch]:
         """Read one task's group of message files.
 
-        Valid records are yielded as NumPy columns (`MessageColumns`), and damaged byte ranges as Arrow batches.
+        Valid records are yielded as NumPy columns (`MessageColumns`). Damaged byte ranges and deleted files are yielded
+        as Arrow batches.
         """
         codec = Codec(files.marker)
         for number in files.numbers:
@@ -98,7 +103,7 @@ class MessageFiles:
     def _marker(self, numbers: Iterable[int]) -> bytes:
         """Return the marker, the byte sequence that begins every record in the message files.
 
-        If the files disagree, return the marker that most of them use.
+        If the files disagree, return the most common marker. If no file reveals one, return a new marker.
         """
         known: Counter[bytes] = Counter()
         for number in numbers:

@@ -1,6 +1,7 @@
-"""The `entries` table: unacknowledged queue entries, and any damage found in the queue indexes.
+"""Reads the `entries` table of `forebay.messages`, which lists the unacknowledged messages of each queue.
 
-Transient messages are omitted, because a restart discards them.
+The table also reports any damage found in the queue indexes. Transient messages are omitted, because a restart discards
+them.
 """
 
 from collections import defaultdict
@@ -142,7 +143,8 @@ class _Index:
     def _records(self, path: Path, kind: Kind) -> list[IndexRecord]:
         """Return the valid records in one file of a queue's index.
 
-        If the file was deleted meanwhile, return an empty list. Its records have then moved to another file.
+        If the file was deleted meanwhile, return an empty list. Its records have then moved to another file, or are no
+        longer needed.
         """
         try:
             file = self._directory.open(path)

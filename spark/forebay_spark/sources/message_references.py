@@ -1,6 +1,7 @@
-"""The `references` table: how many peers still need each article body, and any damage found in the feed log.
+"""Reads the `references` table of `forebay.messages`: how many peers still need each article's body.
 
-If the service is running, articles that are released during the read may or may not be included.
+The table also reports any damage found in the Outfeed's log of articles (the feed log). If the service is running,
+articles that are released during the read may or may not be included.
 """
 
 from array import array
@@ -49,7 +50,7 @@ class FeedReferences:
         self._is_closed = directory.shutdown_id is not None
 
     def parts(self, count: int) -> list[SegmentGroup]:
-        """Divide the segments into about `count` parts or more."""
+        """Divide the feed log's segment files into groups, one per Spark task, aiming for at least `count` groups."""
         if self._feed is None:
             return []
         numbers = _numbers(self._feed / log_segment.DIRECTORY, log_segment.segment_number)

@@ -1,4 +1,7 @@
-"""The `index` table: message locations and reference counts from the index snapshot of a clean shutdown."""
+"""Reads the `index` table of `forebay.messages`, which has each message's location and reference count.
+
+The data comes from the snapshot of the message index that a service writes at a clean shutdown.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -42,7 +45,7 @@ class MessageSnapshot:
         self._path = directory.snapshot
 
     def parts(self, count: int) -> list[ChunkRange]:
-        """Divide the chunks into about `count` parts or more.
+        """Divide the index snapshot's chunks into ranges, one per Spark task, aiming for at least `count` ranges.
 
         Raises `SnapshotError` if any chunk is damaged, because that invalidates the whole snapshot.
         """

@@ -88,7 +88,7 @@ class TablePartition(InputPartition):
 
 
 class MessagesReader(DataSourceReader):
-    """Reads one table."""
+    """The Spark reader for one table of the `forebay.messages` data source."""
 
     def __init__(self, table: MessageTable, count: int, view: DriverView | None = None) -> None:
         self._view = view

@@ -107,7 +107,7 @@ class OutcomesReader(DataSourceReader):
         self._client = client
 
     def partitions(self) -> Sequence[InputPartition]:
-        """Return groups of consecutive files."""
+        """Divide the outcome log's files into Spark partitions of about `PARTITION_BYTES` each, keeping their order."""
         groups: dict[int, list[str]] = {}
         offset = 0
         for name, size in self._client.files().items():

@@ -41,7 +41,7 @@ from forebay_spark.errors import AbortedError, OptionError
 
 FORMAT = "forebay.spill"
 READ_BATCH = 10_000
-"""Entries per batch."""
+"""Number of backlog entries to read from Redis at a time."""
 WRITE_SCHEMA = "kind:string,appended:bigint,entry:binary,reason:string"
 """The columns that a DataFrame must have to be written to the `forebay.spill` data source.
 
@@ -114,7 +114,10 @@ class StagedStreams(WriterCommitMessage):
 
 
 class SpillReader(DataSourceReader):
-    """Reads the Redis segments that compaction plans list. Entries drained or dropped since planning are omitted."""
+    """Reads the backlog entries in the Redis streams that the given compaction plans list.
+
+    Entries that the service has delivered or dropped since the plans were made are omitted.
+    """
 
     def __init__(self, location: SpillLocation, columns: Sequence[str], plans: Sequence[Plan]) -> None:
         self._location = location
@@ -157,9 +160,10 @@ class SpillReader(DataSourceReader):
 
 
 def load_plans(location: SpillLocation, owner: str | None) -> list[Plan]:
-    """List the Redis streams of the backlog `owner`, or of every backlog if `owner` is None.
+    """List the Redis streams that can be read in the backlog `owner`, or in every backlog if `owner` is None.
 
-    The result has one `Plan` per backlog. Raises `SpillError`.
+    Streams that the service is appending to or delivering are left out. The result has one `Plan` per backlog. Raises
+    `SpillError`.
     """
     with location.connect() as compactor:
         return [compactor.plan(name) for name in (compactor.owners() if owner is None else [owner])]

@@ -55,9 +55,9 @@ class Storage(ABC):
         """Return the sorted names of the directories in a directory, without listing their contents."""
 
     def prefixes(self, directory: Location) -> list[str]:
-        """Return the names of subdirectories from a single listing.
+        """Return the names of a directory's subdirectories, using only one listing of the storage.
 
-        They may include some whose last file was deleted.
+        Unlike `directories`, this may include subdirectories whose last file was deleted.
         """
         return self.directories(directory)
 
@@ -117,7 +117,10 @@ class Storage(ABC):
         """
 
     def check_writable(self, directory: Location) -> None:
-        """Create and delete a file in a directory, so that a job fails before it consumes anything."""
+        """Check that a directory is writable, by creating and deleting a file in it.
+
+        This lets a job fail before it consumes any of its input.
+        """
         probe = directory / f"_probe-{uuid.uuid4().hex}"
         self.write(probe, b"")
         self.delete(probe)

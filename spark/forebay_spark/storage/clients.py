@@ -1,6 +1,7 @@
 """Configures storage access for the pyarrow and deltalake libraries, which do not go through Hadoop.
 
-They get the same endpoint and credentials that Spark uses.
+For S3, they get the same endpoint and credentials that Spark uses. For Azure and Google Cloud, the settings come from
+environment variables.
 """
 
 import os
@@ -71,8 +72,8 @@ def arrow_files(location: Location, spark: "SparkSession | None" = None, *, last
 
     The session is used, and errors are raised, as in `delta_location`.
 
-    Set `lasting` for tasks that may run for hours. `OptionError` is then also raised if only Hadoop has the
-    credentials, or if they would need to be renewed.
+    Set `lasting` for tasks that may run for hours. `OptionError` is then also raised if the session's S3 credentials
+    would need to be renewed, or if an Azure or Google Cloud location is accessed through its Hadoop connector.
     """
     if location.is_local:
         return ArrowFiles()

@@ -88,9 +88,9 @@ def is_served_by_connector(spark: "SparkSession | None", location: Location) -> 
 
 
 def lacks_connector(spark: "SparkSession", location: Location) -> bool:
-    """Return whether Spark may lack the Hadoop connector that it needs to read a location.
+    """Return whether a location is on Azure or Google Cloud, and Spark lacks the Hadoop connector for it.
 
-    With Spark Connect this cannot be checked, so the result is True for every location that is not local.
+    With Spark Connect the connectors cannot be checked, so the result is True for every location that is not local.
     """
     if not has_jvm(spark):
         return not location.is_local
@@ -100,7 +100,8 @@ def lacks_connector(spark: "SparkSession", location: Location) -> bool:
 def check_connector(spark: "SparkSession", location: Location, purpose: str) -> None:
     """Raise `OptionError` if Spark lacks the Hadoop connector for an Azure or Google Cloud location.
 
-    `purpose` names the operation that needs the connector, for the error message.
+    With Spark Connect this cannot be checked, so the error is raised for every location that is not local. `purpose`
+    names the operation that needs the connector, for the error message.
     """
     if lacks_connector(spark, location):
         library = "hadoop-azure" if is_azure(location.uri) else "hadoop-gcp (before Hadoop 3.5, gcs-connector)"

@@ -1,7 +1,7 @@
 """Accesses files through Hadoop's file systems in Spark's JVM.
 
 This is used for URI schemes for which Forebay has no client, and for S3 if the settings work only with Hadoop's S3A
-connector.
+connector. It is also used for plain files on Azure and Google Cloud, if Spark has the connector for that cloud.
 """
 
 from collections.abc import Callable, Iterator
@@ -46,7 +46,10 @@ _CONDITION = "fs.option.create.conditional.overwrite"
 
 
 class HadoopStorage(Storage):
-    """The files of one Hadoop file system. Only on S3 can they be locked and written conditionally."""
+    """A `Storage` that accesses files through a Hadoop file system in Spark's JVM.
+
+    Locks and conditional writes are supported only on S3.
+    """
 
     def __init__(self, spark: "SparkSession", location: Location) -> None:
         context: Any = spark.sparkContext

@@ -20,7 +20,7 @@ REPLACE_TIMEOUT = 30.0
 
 
 class LocalStorage(Storage):
-    """Files on the driver. Executors see them only on a shared volume."""
+    """A `Storage` for the driver's local file system. Executors see its files only if they share the volume."""
 
     def exists(self, location: Location) -> bool:
         """Return whether the path exists."""
@@ -64,7 +64,10 @@ class LocalStorage(Storage):
             self.move(fresh, file)
 
     def version(self, file: Location) -> str | None:
-        """Return the file's hash as its version, or None if it is missing. Inode numbers and timestamps can repeat."""
+        """Return the file's SHA-256 hash as its version, or None if the file does not exist.
+
+        A hash is used because inode numbers and timestamps can repeat.
+        """
         with suppress(FileNotFoundError), Path(file.path).open("rb") as opened:
             return _version_of(opened)
         return None
@@ -84,7 +87,10 @@ class LocalStorage(Storage):
         return hashlib.sha256(data).hexdigest()
 
     def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
-        """Rename a file if the target still has the given version, comparing while the target is locked."""
+        """Rename `source` to `target`, provided that `target` still has the given version.
+
+        The target is locked while its version is compared. If `version` is None, the target must not exist.
+        """
         if version is None:
             self._move_if_absent(source, target)
             return
@@ -174,10 +180,11 @@ def _lock_briefly(file: IO[bytes], location: Location) -> None:
 
 
 def _walk(directory: Path) -> Iterator[Path]:
-    """Yield the paths of all files below a directory, recursively.
+    """Yield the paths of the files below a directory, recursively.
 
-    A partition directory (`NAME=VALUE`) may be a symbolic link, and causes an error if it cannot be read. `Path.rglob`
-    is not used because it silently skips links and unreadable directories, so rows would go missing.
+    A partition directory (`NAME=VALUE`) may be a symbolic link, and causes an error if it cannot be read. Other
+    unreadable directories are skipped. `Path.rglob` is not used because it would silently skip linked or unreadable
+    partitions, so rows would go missing.
     """
     try:
         with os.scandir(directory) as listing:
@@ -198,7 +205,10 @@ def _is_partition(name: str) -> bool:
 
 
 def _delete_checksum(file: Location) -> None:
-    """Delete Hadoop's checksum file, which would make Spark reject other contents under the same name."""
+    """Delete Hadoop's `.crc` checksum file for `file`.
+
+    A stale checksum would make Spark reject a new file of the same name.
+    """
     Path(file.parent.path, f".{file.name}.crc").unlink(missing_ok=True)
 
 

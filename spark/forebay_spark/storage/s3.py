@@ -32,7 +32,7 @@ SMALL_BYTES = 1 << 20
 
 
 class S3Storage(Storage):
-    """The objects of one bucket. A version is an ETag."""
+    """A `Storage` for the objects of one S3 bucket. It uses each object's ETag as its version."""
 
     _version_key: Literal["e_tag", "version"] = "e_tag"
 
@@ -73,7 +73,7 @@ class S3Storage(Storage):
         )
 
     def directories(self, directory: Location) -> list[str]:
-        """List the common prefixes."""
+        """Return the sorted names of a directory's subdirectories, which S3 calls common prefixes."""
         with converted(f"list {directory}"):
             prefixes = self._store.list_with_delimiter(_key(directory))["common_prefixes"]
         return sorted({PurePosixPath(prefix).name for prefix in prefixes})

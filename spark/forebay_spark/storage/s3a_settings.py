@@ -34,7 +34,11 @@ When Spark copies a setting from the environment, its label names the variable i
 
 
 class S3aSettings:
-    """The settings for one bucket. The constructor configures the session, and raises `OptionError`."""
+    """A Spark session's Hadoop S3A settings for one S3 bucket.
+
+    The constructor fills in the session's missing settings from the AWS environment variables. It raises `OptionError`
+    if those are invalid or incomplete.
+    """
 
     def __init__(self, spark: "SparkSession", location: Location) -> None:
         context: Any = spark.sparkContext
@@ -63,9 +67,9 @@ class S3aSettings:
 
     @property
     def has_fixed_keys(self) -> bool:
-        """Whether the S3 settings contain static access keys.
+        """Whether the S3 settings use static access keys.
 
-        If they do not, a Hadoop credentials provider obtains and renews the keys.
+        If they do not, the keys come from an IAM role or from a Hadoop credentials provider, and may expire.
         """
         return self._values[PROVIDER].endswith(_KEY_PROVIDERS) and bool(self._values.get("fs.s3a.secret.key"))
 

@@ -61,7 +61,10 @@ class Findings:
     """The findings of one or more tasks. Instances can be added together."""
 
     live: Mapping[int, int] = field(default_factory=dict)
-    """For each message file, by number, the bytes of the records whose messages are still referenced."""
+    """For each message file, by number, the bytes of the records whose messages are still referenced.
+
+    If a message is stored more than once, only its newest record counts.
+    """
     messages: int = 0
     """Number of messages that are both referenced and stored."""
     problems: Mapping[str, int] = field(default_factory=dict)
@@ -72,7 +75,7 @@ class Findings:
     """Number of damaged ranges by file number, excluding torn writes."""
     torn: int = 0
     ranges: tuple[DamagedRange, ...] = ()
-    """Some of the damaged ranges and torn writes."""
+    """A sample of the damaged byte ranges in the message files, including incomplete (torn) writes."""
     damage: frozenset[str] = frozenset()
     """Descriptions of damage in the store's other files, such as queue indexes and logs.
 
@@ -118,7 +121,10 @@ class Findings:
         )
 
     def _lost(self) -> Iterator[tuple[MessageLocation, DamagedRange]]:
-        """Yield each referenced message whose body is lost to file damage, with the damaged byte range."""
+        """Yield the referenced messages whose bodies are lost to file damage, each with the damaged byte range.
+
+        Only the messages in `examples` and the ranges in `ranges` are considered.
+        """
         by_id = {damaged_range.id: damaged_range for damaged_range in self.ranges if damaged_range.id}
         by_file: defaultdict[int | None, list[DamagedRange]] = defaultdict(list)
         for damaged_range in self.ranges:

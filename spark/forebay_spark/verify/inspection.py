@@ -1,6 +1,7 @@
-"""Verify a data directory with Spark.
+"""Verifies a service's message store with Spark, in two stages.
 
-The first stage reads the files and shuffles the rows by message ID. The second checks each message.
+The first stage reads the files of the data directory, and shuffles the rows by message ID. The second checks each
+message.
 """
 
 from collections.abc import Iterable, Iterator
@@ -40,22 +41,22 @@ from forebay_spark.verify.rows import (
 MAX_RESCANS = 10
 """Maximum passes over the message files while garbage collection keeps moving records to new ones."""
 PARTS_PER_CORE = 2
-"""Number of Spark tasks per core, both for reading the message store and for checking the messages.
+"""Target number of Spark tasks per core, both for reading the message store and for checking the messages.
 
 This is enough for all cores to finish at about the same time.
 """
 FLUSH_ROWS = 1 << 20
 """Approximate number of rows that a task buffers before it emits them."""
 MAX_BUCKET_BYTES = 1 << 30
-"""Bytes of message files for each shuffle partition (bucket) of the verification.
+"""Approximate maximum bytes of message files that one shuffle partition of the verification covers.
 
 The limit ensures that the data about one partition's messages fits in a worker's memory.
 """
 BucketedRows = RDD[tuple[int, PackedRows | Findings]]
 """The RDD that the read stage of a verification produces, as (bucket number, data) pairs.
 
-The data is either rows about messages, assigned to buckets by message ID, or a report of damage. Reports that concern
-no particular message go to bucket 0.
+The data is either rows about messages, assigned to buckets by message ID, or a report of damage. All such reports go to
+bucket 0.
 """
 
 
@@ -99,9 +100,10 @@ class StoreInspection:
         self._persisted: list[BucketedRows] = []
 
     def result(self) -> VerifyResult:
-        """Read and check the whole store.
+        """Read and verify the whole message store, and return the result.
 
-        Raises `OptionError` if there is nothing to verify, `JobError`, or `FormatError` for a newer format.
+        Raises `OptionError` if there is nothing to verify, and `FormatError` if the files have a newer format. It can
+        also raise `JobError`.
         """
         if self._directory.feed is None and not self._directory.queues:
             raise OptionError(
@@ -179,7 +181,7 @@ class StoreInspection:
     def _read(self, work: list[ReadTask]) -> tuple[BucketedRows, Findings]:
         """Run the Spark tasks that read the message store, and cache their output on the executors' disks.
 
-        Return the cached RDD, and the reports of damage that concern no particular message.
+        Return the cached RDD, and the combined reports of damaged or deleted files.
         """
         bucketed, done = self._distribute(work)
         self._persisted.append(bucketed.persist(StorageLevel.DISK_ONLY))
@@ -187,7 +189,7 @@ class StoreInspection:
             return bucketed, reduce(add, bucketed.values().filter(_is_findings).collect(), Findings())
 
     def _distribute(self, work: list[ReadTask]) -> tuple[BucketedRows, Accumulator[int]]:
-        """Return the lazy output of the tasks, and a counter of finished tasks."""
+        """Return an RDD that runs the read tasks when evaluated, and an accumulator that counts finished tasks."""
         done = self._context.accumulator(0)
         task = partial(_run_task, self._view, self._buckets, done)
         return self._context.parallelize(work, len(work) or 1).flatMap(task), done

@@ -1,4 +1,7 @@
-"""Find leaked, orphaned and miscounted messages by joining records, references and index entries."""
+"""Finds messages that are referenced but not stored, or whose reference count in the index is wrong.
+
+It joins the stored records, the references and the index entries by message ID.
+"""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -105,7 +108,7 @@ def _by_message(rows: Rows) -> Rows:
 
 
 def _differs(values: NDArray[np.uint64]) -> Mask:
-    """Return whether each value differs from the next."""
+    """Return a mask that says, for each value except the last, whether it differs from the next value."""
     mask: Mask = values[1:] != values[:-1]
     return mask
 

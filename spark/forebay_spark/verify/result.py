@@ -17,13 +17,16 @@ class FileResult(NamedTuple):
     number: int
     size: int
     live: int
-    """Bytes of the records in this file whose messages are still referenced."""
+    """Bytes of the records in this file that are the newest copy of a message which is still referenced."""
     damaged: int
-    """Number of damaged byte ranges in this message file."""
+    """Number of damaged byte ranges in this message file.
+
+    An incomplete (torn) write counts only if its message is still referenced.
+    """
 
     @property
     def garbage(self) -> int:
-        """Bytes of this message file that hold no referenced message, not counting the file's header."""
+        """Bytes of this message file that are neither its header nor the newest copy of a referenced message."""
         return max(self.size - FILE_HEAD_SIZE - self.live, 0)
 
 
@@ -36,7 +39,7 @@ class Problem(NamedTuple):
 
 @dataclass(frozen=True)
 class VerifyResult:
-    """The result for a whole store."""
+    """The result of verifying a whole message store."""
 
     files: Sequence[FileResult]
     messages: int

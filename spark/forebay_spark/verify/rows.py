@@ -70,7 +70,7 @@ class PackedColumn(NamedTuple):
 
     minimum: int
     deltas: NDArray[Any] | None
-    """Each value minus the minimum, or None if all values are equal."""
+    """The column's values minus the smallest of them, or None if all values are equal."""
 
 
 class PackedRows(NamedTuple):
@@ -143,7 +143,7 @@ def partition_rows(rows: Rows, buckets: int) -> Iterator[tuple[int, PackedRows]]
 
 
 def pack_rows(rows: Rows) -> PackedRows:
-    """Pack rows for the shuffle."""
+    """Pack rows about messages into smaller integer types, to reduce the size of Spark's shuffle."""
     return PackedRows(
         rows[["high", "low"]].astype(_HALVES), tuple(_pack_column(rows[name].astype(np.int64)) for name in _NUMBERS)
     )

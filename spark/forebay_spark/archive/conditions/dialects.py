@@ -20,7 +20,10 @@ _MISSING_HASH = re.compile(r"Invalid function '(md5|sha224|sha256|sha384|sha512|
 
 
 def known_differences(condition: str) -> list[str]:
-    """Describe how the functions and operators of a condition differ from those of Spark SQL."""
+    """Return a note for each function or operator in a SQL condition that deltalake and Spark treat differently.
+
+    Only the known differences, in `DIFFERENCES`, are reported.
+    """
     pairs = pairwise(map(word, tokenize(condition)))
     used = {name for name, after in pairs if after == "(" or not name.isidentifier()}
     return [text for names, text in DIFFERENCES.items() if used.intersection(names)]

@@ -37,15 +37,18 @@ delta-spark logs string literals without quotes. A string can therefore look lik
 
 
 class Deletion(NamedTuple):
-    """A DELETE statement."""
+    """A SQL DELETE on an archive table: its condition, and optionally the time up to which it applies."""
 
     condition: str
     until_ms: int | None = None
-    """Commit time of the DELETE, in ms since the epoch. Messages that were received later are not deleted."""
+    """Commit time of the DELETE, in ms since the epoch, or None for no time limit.
+
+    Messages that were received later are not deleted.
+    """
 
 
 class Doubts(NamedTuple):
-    """The reasons why a valid condition may not mean what its author expects."""
+    """The reasons why a valid SQL condition for deleting rows may select other rows than its author expects."""
 
     unchecked: list[str]
     """Descriptions of the parts of the SQL condition that Forebay has not documented and tested.
@@ -75,7 +78,10 @@ def logged_deletion(commit: Mapping[str, Any], modified: float) -> Deletion:
 
 
 def _spark_condition(logged: Any) -> str:
-    """Translate delta-spark's JSON list of conditions. Other engines, such as Trino, log no condition at all."""
+    """Convert the JSON list of predicates that delta-spark logs for a DELETE into one SQL condition.
+
+    Raises `ConditionError` if the predicates are ambiguous or missing. Other engines, such as Trino, log none.
+    """
     try:
         parts = json.loads(logged)
     except (TypeError, ValueError, RecursionError):
@@ -128,7 +134,10 @@ def remaining_rows(rows: pa.Table, condition: str, reading: Reading | None = Non
 
 @contextmanager
 def _engine(rows: pa.Table) -> Iterator[QueryBuilder]:
-    """Yield a query engine over a temporary table of the rows. Errors in the block become `ConditionError`."""
+    """Yield a query engine over a temporary table of the rows.
+
+    A `StorageError` or `ValueError` in the block becomes a `ConditionError`.
+    """
     with TemporaryDirectory(prefix="forebay-") as directory:
         with delta_errors("examine the rows to delete"):
             write_deltalake(directory, rows.append_column(_INDEX, pa.array(np.arange(len(rows)))))

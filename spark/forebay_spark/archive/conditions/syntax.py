@@ -94,7 +94,10 @@ def word(token: str) -> str:
 
 
 def ends_value(token: str) -> bool:
-    """Return whether a SQL token can end an operand, as a name, a literal or a closing bracket does."""
+    """Return whether a SQL token can end an operand, as a name, a literal or a closing bracket does.
+
+    Keywords count as names, except LIKE and ILIKE.
+    """
     return bool(re.search(r"""[\w'"`$)\]}]\Z|\d\.\Z""", token)) and word(token) not in ("LIKE", "ILIKE")
 
 
@@ -166,8 +169,8 @@ class _Parser:
     def _operand(self) -> Expression:
         """Parse one operand of a SQL expression.
 
-        A keyword is treated as a column name if it follows a dot, or stands where a value is expected. deltalake's SQL
-        engine allows such column names.
+        A keyword is treated as a column name if it follows a dot. So is a keyword such as END or AS that stands where a
+        value is expected. deltalake's SQL engine allows such column names.
         """
         parts: Expression = []
         while (ahead := self._peek()) not in _DELIMITERS:

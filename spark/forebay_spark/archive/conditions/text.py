@@ -63,7 +63,10 @@ class Reading(Enum):
     TEXTUAL_ORDER = auto()
     """The author may expect a comparison of text with a number to use text order, in which "10" < "9"."""
     NULL_ELEMENTS = auto()
-    """`array_contains` returns null instead of false if the array has a null element, as in Spark."""
+    """The author may expect Spark's `array_contains`, which returns null instead of false for some arrays.
+
+    Those are the arrays that have a null element.
+    """
 
 
 def prepare(
@@ -96,7 +99,11 @@ def used_names(condition: str) -> set[str]:
 
 
 def sought_values(condition: str) -> set[str]:
-    """Return the string and integer literals of a condition, except its subscripts."""
+    """Return the values that a SQL condition searches for: its nonempty string literals and its integers.
+
+    Subscripts, as in `a[1]`, are left out. The strings are returned without their quotes, and without `%` wildcards at
+    either end.
+    """
     pairs = pairwise(["", *map(str.strip, tokenize(condition))])
     tokens = [token for previous, token in pairs if previous != "["]
     texts = {token[1:-1].replace("''", "'").strip("%") for token in tokens if re.fullmatch(TEXT, token)}
@@ -112,7 +119,8 @@ def reads_body_as_text(condition: str) -> bool:
 def skipping_predicate(condition: str, columns: Iterable[str]) -> str:
     """Rewrite a condition as a predicate for skipping files by their statistics.
 
-    Raises `ValueError` if the condition does more than compare columns with values.
+    Raises `ValueError` unless the condition only compares columns with quoted values, or tests them for equality with
+    integers.
     """
     return _quoted_comparisons(_read(condition, columns))
 
@@ -182,7 +190,10 @@ class _Writer:
         )
 
     def _age(self, age: Expression, operator: str, bound: Side) -> str:
-        """Rewrite `A - B > INTERVAL ...` as a comparison of two times. Return "" for any other kind of comparison."""
+        """Rewrite an age test, such as `A - B > INTERVAL x`, as a comparison of two times: `A - INTERVAL x > B`.
+
+        Return "" for any other kind of comparison.
+        """
         if not pa.types.is_interval(bound.kind) or "DISTINCT" in operator or not (terms := _difference(age)):
             return ""
         later, earlier = map(self._side, terms)
@@ -279,7 +290,11 @@ def _is_or(part: object) -> bool:
 
 
 def _flattened(expression: Expression) -> Expression:
-    """Remove the parentheses in `A OR (B OR C)`. Isolating each level would exceed the engine's limit on nesting."""
+    """Remove redundant parentheses from nested ORs, so that `A OR (B OR C)` becomes `A OR B OR C`.
+
+    Otherwise `_isolated` would wrap each level in a function call, and exceed the nesting limit of deltalake's SQL
+    engine.
+    """
     joins = [*map(_is_or, expression)]
     if not any(joins):
         return expression

@@ -48,7 +48,7 @@ def check_number_beside_text(text: str) -> None:
 
 
 def check_time_format(pattern: str) -> None:
-    """Raise `ValueError` if a time format is not in the style `'%Y-%m'`.
+    """Raise `ValueError` if a time format is a string literal that is not in the style `'%Y-%m'`.
 
     deltalake does not understand Spark's style, such as `'yyyy-MM'`, and would copy those letters to the result.
     """

@@ -197,6 +197,8 @@ def alternatives(sides: Sequence[Side]) -> list[str]:
 def _checked_days(number: str) -> str:
     """Wrap a SQL integer expression so that the query fails if the value is too large for a count of days.
 
+    The largest INT and BIGINT values are accepted, because they commonly mean "never".
+
     The error contains the text `NOT_DAYS`. It is triggered by an invalid cast, because deltalake's SQL has no other way
     to raise an error.
     """
@@ -280,7 +282,10 @@ def _microseconds(value: str, kind: pa.TimestampType) -> str:
 
 
 def _exact(value: str) -> str:
-    """Cast a numeric literal to DECIMAL if needed, since the engine reads only BIGINT literals exactly."""
+    """Cast a numeric literal to DECIMAL if needed, since the engine reads only BIGINT literals exactly.
+
+    A literal with too many digits for a DECIMAL is returned unchanged.
+    """
     if value.lstrip("-+").isdecimal() and abs(int(value)) < 2**63:
         return value
     text = f"{Decimal(value):f}"

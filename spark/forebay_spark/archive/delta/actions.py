@@ -16,7 +16,7 @@ from forebay_spark.archive.table import Partition, TableFile
 from forebay_spark.runtime.locations import Location
 
 Entry = dict[str, dict[str, Any]]
-"""One action of the Delta log, as the JSON object of its line."""
+"""One action in the Delta log, such as `add` or `remove`, as a parsed line of JSON."""
 
 ENGINE = "Forebay"
 _UNESCAPED = "/!$&'()+,:;=@"
@@ -91,7 +91,10 @@ def append_entries(actions: Iterable[AddAction], transactions: Iterable[Transact
 
 
 def commit_entry(operation: str, parameters: dict[str, str]) -> Entry:
-    """Return the `commitInfo` entry for the table's history. A random ID makes each one unique."""
+    """Return the `commitInfo` action that describes a Delta commit in the table's history.
+
+    It includes a random ID, so that no two commits are identical.
+    """
     details = {"operation": operation, "operationParameters": parameters, "engineInfo": ENGINE, "txnId": str(uuid4())}
     return {"commitInfo": {"timestamp": _now_ms(), **details}}
 

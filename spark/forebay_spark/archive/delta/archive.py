@@ -1,4 +1,4 @@
-"""An archive in the format `delta`."""
+"""Implements an archive of queue messages that is stored as a Delta table."""
 
 import logging
 import re
@@ -101,9 +101,9 @@ class DeltaArchive:
 
 
 def _note_differences(queue: str, given: BodySchema, rules: TableRows) -> None:
-    """Warn if the table's schema differs from the schema `given` on the command line.
+    """Warn if the table's schema overrides the schema `given` on the command line.
 
-    The warning lists the differences, and says that the job uses the table's schema.
+    The warning names the table's columns, time zone or descriptor set that the job uses although others were given.
     """
     kept = [format_schema([column]) for column in rules.columns if given.columns and column not in given.columns]
     if given.time_zone not in ("", rules.time_zone):
@@ -117,7 +117,7 @@ def _note_differences(queue: str, given: BodySchema, rules: TableRows) -> None:
 
 
 def check_table_location(destination: Destination) -> None:
-    """Raise `OptionError` unless deltalake can reach a location."""
+    """Raise `OptionError` if the deltalake library cannot use the destination as a table's location."""
     delta_location(destination.root, destination.spark)
     if found := re.search(r"[%\\\x00-\x1f]", str(destination.root.path)):
         raise OptionError(f"the path of a Delta table cannot contain {found[0]!r}: rename {destination.root}")

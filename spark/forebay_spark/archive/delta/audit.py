@@ -38,9 +38,9 @@ log = logging.getLogger(__name__)
 
 
 class Audit:
-    """Detects and repairs archive commits that another Delta writer has undone.
+    """Detects archive commits that another Delta writer has undone.
 
-    A commit is undone if the writer overwrites its log file, or runs a RESTORE.
+    A commit whose log file was overwritten is repeated. Rows that a RESTORE has removed are recorded as missing.
 
     Methods raise `ForebayError` and `OSError`.
     """
@@ -149,7 +149,8 @@ class Audit:
     def _add_gaps(self, records: Records, lost: Iterable[LostRows], cause: Cause, version: int) -> list[Gap]:
         """Add a gap (record of missing messages) to the progress record of each queue that lost rows.
 
-        A gap that is already recorded is skipped. Return the gaps that were added.
+        A gap that is already recorded is skipped, and so are the rows of queues that no job has archived. Return the
+        gaps that were added.
         """
         added = []
         now = datetime.now(UTC).replace(microsecond=0)

@@ -104,9 +104,10 @@ class CommitCopies:
             self._watched.pop(copy.file, None)
 
     def _adopt(self, table_id: str) -> None:
-        """Start watching every commit copy found on storage, including those that other jobs have saved.
+        """Start watching this table's commit copies on storage, including those that other jobs have saved.
 
-        Each copy is later compared with the Delta log, to detect an overwritten commit.
+        Each copy is later compared with the Delta log, to detect an overwritten commit. Copies from an earlier table at
+        the same location are deleted.
         """
         for file in self._storage.files(self._root / DIRECTORY):
             if not (name := _NAME.fullmatch(file.location.name)):

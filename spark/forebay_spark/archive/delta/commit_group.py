@@ -37,7 +37,8 @@ class CommitGroup(Generic[T]):
     def expect(self, members: Collection[Hashable], seconds: float) -> None:
         """Make the next commit wait up to `seconds` for a batch from each of `members`.
 
-        The wait ends early once every member has submitted a batch or has called `withdraw`.
+        The wait ends early once every member has submitted a batch or has called `withdraw`. This call has no effect if
+        a batch is already waiting.
         """
         with self._changed:
             if not self._waiting:  # no batch waits for two rounds

@@ -180,7 +180,7 @@ class DeltaLedger:
         self.progress = progress
 
     def compact(self, count: Count) -> None:
-        """Do nothing: in a Delta table, the files of all queues are merged together."""
+        """Do nothing. In a Delta table, `DeltaArchive.maintain` merges the small files of all queues."""
 
     def _check_files(self, table: DeltaTable) -> None:
         # See `maintenance.vacuum` for why this keeps a vacuum from deleting the files.

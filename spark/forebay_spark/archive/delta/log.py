@@ -45,7 +45,7 @@ T = TypeVar("T")
 COMMIT_ATTEMPTS = 30
 MAX_BACKOFF_SECONDS = 2.0
 SYNCED_VERSIONS = 20
-"""Number of earlier table versions whose log files are fsynced along with the current version.
+"""Maximum number of earlier table versions whose log files are fsynced along with the current version.
 
 The process that wrote those files may have been killed before it could fsync them.
 """
@@ -106,7 +106,10 @@ class DeltaLog:
         self._access: object = None
         self._synced = -1
         self._head: str | None = None
-        """The storage's version tag of the loaded commit's file, by which an overwrite is detected."""
+        """The storage's version tag for the log file of the loaded table version.
+
+        If the tag changes, another writer has overwritten that commit.
+        """
         self._needs_checkpoint = False
         self.copies = CommitCopies(destination.storage, destination.root)
 
@@ -130,7 +133,10 @@ class DeltaLog:
             self._table = table
 
     def reload(self) -> None:
-        """Read the log again at its next use, since another engine may have overwritten an earlier version."""
+        """Discard the cached table state, so that the Delta log is read again when it is next used.
+
+        This is needed if another engine may have overwritten an earlier commit.
+        """
         with self._lock:
             self._table = None
 
@@ -215,7 +221,7 @@ class DeltaLog:
         return self._destination.storage.version(commit_file(self._destination.root, table.version()))
 
     def _sync(self, version: int) -> None:
-        """Flush the Delta log files up to `version` to disk (fsync), if the table is on a local file system.
+        """Flush the latest Delta log files, up to `version`, to disk (fsync) if the table is on a local file system.
 
         The deltalake library does not flush them itself.
         """

@@ -37,12 +37,16 @@ class LostRows(NamedTuple):
     incarnation: str
     messages: int
     positions: tuple[range, ...]
-    """For each priority level, a range of positions that contains the lost messages."""
+    """For each priority level, a range of queue positions that contains the lost messages.
+
+    It is empty if their positions are unknown.
+    """
 
     def store_in(self, record: Record) -> str | None:
         """Return the name under which a queue's progress record lists the Store of the lost messages.
 
-        The Store may have been renamed. Return None if the queue was never archived.
+        The Store may have been renamed. If it cannot be identified, the record's first Store is used. Return None if
+        the queue was never archived.
         """
         same = (
             name
@@ -55,7 +59,8 @@ class LostRows(NamedTuple):
 def removed_rows(destination: Destination, entries: Iterable[Entry]) -> list[LostRows]:
     """Return the messages that a Delta commit has removed from the table.
 
-    These are the messages in the commit's removed files that none of its added files contains. Raises `OSError`.
+    These are the messages in the commit's removed files that none of its added files contains. A queue with an
+    unreadable file is always listed, with a count of 0 if no loss could be counted. Raises `OSError`.
     """
     steps: dict[tuple[str, str], list[tuple[Positions, int]]] = defaultdict(list)
     stores = {}

@@ -89,9 +89,9 @@ class OverwrittenCommit:
         self._widening = Widening(destination)
 
     def repeat(self, table: DeltaTable, records: Records) -> tuple[list[Entry], list[LostRows]]:
-        """Plan the repair, and update the queues' progress records.
+        """Plan the repair of the overwritten commit, and update `records`, which say how far each queue is archived.
 
-        Return the log entries to commit, and the messages that cannot be added again.
+        Return the Delta log entries to commit, and the messages that cannot be added again.
         """
         storage = self._destination.storage
         commits = [
@@ -132,9 +132,10 @@ class OverwrittenCommit:
     def _repeat_hidden(
         self, table: DeltaTable, entries: Sequence[Entry], commits: Sequence[Sequence[Entry]]
     ) -> list[Entry]:
-        """Return the log entries that repeat another engine's late commit, which the table now ignores.
+        """Return the log entries that repair another engine's late commit, if the table ignores that commit.
 
-        That happens if a checkpoint or a merge was written before the commit arrived.
+        That happens if a checkpoint or a merge was written before the commit arrived. The entries repeat the commit if
+        possible, or undo it if it has duplicated rows.
         """
         changes = [entry for entry in entries if entry.keys() & _REPEATABLE]
         if any(all(entry in commit for entry in changes) for commit in commits):  # by an earlier attempt

@@ -27,12 +27,12 @@ def retention(table: "DeltaTable") -> timedelta:
 
 
 def log_retention(table: "DeltaTable") -> timedelta:
-    """Return the time for which versions stay in the log."""
+    """Return how long old table versions are kept in the Delta log."""
     return _duration(_value(table, LOG_RETENTION_PROPERTY)) or DEFAULT_LOG_RETENTION
 
 
 def format_interval(duration: timedelta) -> str:
-    """Return a duration in a form that every engine reads."""
+    """Format a duration for a Delta table property, as `interval N seconds`, which every Delta engine can read."""
     return f"interval {duration.total_seconds():.0f} seconds"
 
 

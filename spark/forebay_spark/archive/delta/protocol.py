@@ -56,7 +56,7 @@ def check_writable(table: "DeltaTable", root: Location) -> None:
 
 
 def check_removals(table: "DeltaTable", root: Location, entries: Iterable[Mapping[str, Mapping[str, Any]]]) -> None:
-    """Raise `ArchiveError` if entries of the log would change the rows of an append-only table."""
+    """Raise `ArchiveError` if the table is append-only and these Delta log entries would remove rows from it."""
     if is_append_only(table) and any(entry.get("remove", {}).get("dataChange") for entry in entries):
         raise ArchiveError(f"the table {root} has delta.appendOnly: unset that property to change its rows")
 

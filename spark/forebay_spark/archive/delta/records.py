@@ -29,7 +29,7 @@ Record = Mapping[str, Progress]
 
 
 def record_number(table: DeltaTable, queue: str) -> int:
-    """Return the number of a queue's current progress record, or 0 if it has none."""
+    """Return the number of the current file that records how far a queue is archived, or 0 if there is none."""
     return table.transaction_version(_application_id(queue)) or 0
 
 

@@ -57,10 +57,11 @@ class Replacement:
         self.rewrites: list[Rewrite] = []
 
     def prepare(self, table: DeltaTable) -> Revision | None:
-        """Return the Delta commit that replaces the old files with the new ones, or None if nothing is left.
+        """Return the Delta commit that replaces the old files with the new ones, or None if nothing is left to commit.
 
-        Items are first removed from `rewrites` if their input files have left the table, or if their new files are so
-        old that a vacuum may delete them.
+        The result is also None if an earlier attempt has already succeeded. Otherwise, items are first removed from
+        `rewrites` if their input files have left the table, or if their new files are so old that a vacuum may delete
+        them.
         """
         new = {logged_path(self._root, file) for rewrite in self.rewrites for file in rewrite.new}
         old = {file.logged_path for rewrite in self.rewrites for file in rewrite.old}
@@ -81,7 +82,8 @@ class Replacement:
 def in_waves(items: Sequence[T], size: int, work: Callable[[Sequence[T]], None]) -> Iterator[tuple[T, Exception]]:
     """Call `work` on `items` in groups of `size`, and yield each item that fails, with its error.
 
-    A group that fails is split in half and retried, until the failing items are isolated.
+    A group that fails with `ForebayError` or `OSError` is split in half and retried, until the failing items are
+    isolated. Other errors, and those in `INTERRUPTIONS`, are raised.
     """
     for start in range(0, len(items), size):
         wave = items[start : start + size]

@@ -45,9 +45,9 @@ class Preview:
     column.
     """
     bytes: int = 0
-    """Size in bytes of the matching rows that a backfill may change, excluding undecided rows.
+    """Size in bytes of the rows that match the deletion's condition, and that a backfill may change.
 
-    A row is undecided if one of its values after the backfill is unknown. Such rows are counted in `undecided`.
+    Rows are left out if one of their values after the backfill is unknown. Those rows are counted in `undecided`.
     """
 
 

@@ -60,7 +60,7 @@ class NearMisses:
             self._checks[BINARY_HEADER] = self._count_binary_headers
 
     def count(self, destination: Destination, files: Sequence[TableFile]) -> Counter[str]:
-        """Return the number of affected rows, by the text of the warning that applies to them."""
+        """Count the rows in `files` that the DELETE condition may miss, keyed by the warning that explains why."""
         found = Counter(dict.fromkeys([*self._checks, MISFIT], 0))
         if self._checks or (self._typed and self._values):
             for warning, count in scan(destination, files, self._examine):

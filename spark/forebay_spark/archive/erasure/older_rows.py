@@ -47,20 +47,23 @@ The Store's clock may be ahead of the clock that timestamped the schema change.
 
 
 class OlderRows(NamedTuple):
-    """For each column, counts of the rows that may lack its value because they predate the column."""
+    """Per-column counts of the rows that may lack a value because they were archived before the column existed."""
 
     unfilled: Counter[str]
     """For each column, the number of rows in which it is null although the message body has a value for it."""
     undecided: Counter[str]
-    """For each column, the number of older rows with a null that may or may not hide a value.
+    """For each column, the number of rows that predate it, have null in it, and could not be checked.
 
-    Their message bodies were not checked, for one of three reasons. The body is not stored, the limit on parsing was
-    reached, or only Spark can compute the column.
+    It is unknown whether their message bodies have a value for the column. Either the body is not stored, the limit on
+    parsing was reached, or only Spark can compute the column.
     """
 
 
 class _Nulls(NamedTuple):
-    """Counts of the rows in one file that may lack a column's value, found without reading the bodies."""
+    """Counts of one file's rows that may be null in a column only because the column was added later.
+
+    The counts are found without reading the message bodies.
+    """
 
     location: Location
     column: str
@@ -69,7 +72,7 @@ class _Nulls(NamedTuple):
 
 
 class _Parsed(NamedTuple):
-    """The result of parsing the bodies of a file's rows that may lack a column's value."""
+    """The result of searching one file's message bodies for the values that a newer column lacks."""
 
     bytes: int = 0
     unfilled: int = 0
@@ -147,7 +150,7 @@ def _parse_bodies(
 
 
 class FileSearches:
-    """Provides the `ColumnSearch` objects that find a file's rows that are older than a column.
+    """Creates the `ColumnSearch` objects that find the rows archived before a column was added.
 
     One is created for each queue and each column in `names`, which must be in lowercase. They are cached, but the cache
     is not pickled with this object.
@@ -206,7 +209,10 @@ class ColumnSearch:
             yield rows.filter(self._is_candidate(rows))
 
     def may_change(self, file: pq.ParquetFile) -> bool:
-        """Return whether a backfill could change the column in a file, without reading its bodies."""
+        """Return whether a backfill could change this column's values in a Parquet file.
+
+        The check does not read the message bodies.
+        """
         return self._is_redefined or self._may_lack_any_value(file)
 
     def fill(self, rows: pa.RecordBatch) -> tuple[pa.Array, NDArray[np.bool_]]:
@@ -226,7 +232,10 @@ class ColumnSearch:
         return values, _mask(parsed.is_valid())
 
     def count_unfilled(self, rows: pa.RecordBatch) -> int:
-        """Count the rows to which a backfill would add a value for this column."""
+        """Count the rows whose message body has a value that is missing from this column.
+
+        For a column that is computed by a SQL expression, return 0.
+        """
         if self._column.expression or not len(rows):
             return 0
         parsed = self._rules.read_column(rows["body"], self._column)

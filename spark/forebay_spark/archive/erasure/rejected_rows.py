@@ -40,7 +40,7 @@ class RejectedRows:
         """Repeat the table's DELETE statements on the rows that were set aside for violating its constraints.
 
         Each call handles the statements committed since the previous call. The first call handles all that are still in
-        the Delta log.
+        the Delta log. A statement whose condition is ambiguous or cannot be evaluated is skipped with a warning.
         """
         versions = range(self._followed + 1, table.version() + 1)
         for version, commit, modified in self._deletions(versions) if next(self._files(), None) else ():

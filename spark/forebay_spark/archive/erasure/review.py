@@ -67,7 +67,8 @@ def review_selection(destination: Destination, table: DeltaTable, files: Sequenc
     """Check whether a DELETE condition matches some rows only because a column was never filled in for them.
 
     This happens if the column was added later and no backfill has computed it from the message bodies. Return an error
-    text in that case, or else "". Log a warning for matching rows whose correct value cannot be determined.
+    text if such rows are found, or else "". Log a warning if the check itself fails, or if the correct value of a
+    matching row cannot be determined.
     """
     with _failure_as_warning("a backfill would spare some of the selected rows"):
         history = SchemaHistory.from_properties(table.metadata().configuration)

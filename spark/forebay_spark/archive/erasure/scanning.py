@@ -25,7 +25,10 @@ It must be picklable, because it may run on an executor.
 """
 
 MIN_ROWS = 2_000_000
-"""Minimum number of rows for a scan on the executors. The driver scans fewer itself, since workers start slowly."""
+"""Minimum number of rows at which a scan runs on the Spark executors.
+
+Smaller scans run on the driver, because workers start slowly.
+"""
 TASK_ROWS = 2_000_000
 BYTES_PER_ROW = 100
 """Assumed size of a row in bytes, for dividing files among tasks.
@@ -47,7 +50,10 @@ class _Outcome(NamedTuple):
 
 
 def scan(destination: Destination, files: Sequence[TableFile], examine: Examine[T]) -> Iterator[T]:
-    """Run `examine` on the files, and yield its findings in file order. Its errors propagate."""
+    """Run `examine` on a table's data files, and yield its results in file order.
+
+    A large scan runs on the Spark executors if possible. Exceptions from `examine` propagate to the caller.
+    """
     rows = sum(map(_weight, files))
     if rows < MIN_ROWS or not destination.spark or destination.driver_files:
         yield from examine(destination.arrow_files(), files)

@@ -54,7 +54,7 @@ class ArchiveRun:
     fail_on_loss: bool
     """Whether archiving a queue fails if that queue was restored, or was deleted and created again."""
     check_stores: bool = False
-    """Whether to test the connection to a Store, with a timeout of seconds, before archiving its queue."""
+    """Whether to test the connection to a Store, with a short timeout, each time a queue's archiver connects."""
     include_replays: bool = False
     clear_gaps_until: datetime | None = None
     frontiers: Mapping[Source, FrontierWriter] = field(default_factory=dict)
@@ -137,7 +137,7 @@ class QueueArchiver:
             raise
 
     def close(self) -> None:
-        """Disconnect from the Store and release the archive's lock.
+        """Disconnect from the Store, and release the queue's lock if the archive has the format `parquet`.
 
         The archive keeps its exclusive right to remove the queue's messages, so consumers still cannot take them.
         """

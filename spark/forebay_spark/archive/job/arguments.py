@@ -50,7 +50,7 @@ def descriptor_set(text: str) -> bytes:
 
 
 def time_zone(text: str) -> str:
-    """Check the name of a time zone. Raises `ArgumentTypeError`."""
+    """Validate a command-line option as an IANA time zone name, and return it. Raises `ArgumentTypeError`."""
     try:
         return ZoneInfo(text.strip()).key
     except (KeyError, ValueError, OSError):
@@ -66,7 +66,10 @@ def row_count(text: str) -> int:
 
 
 def table_columns(text: str) -> tuple[Column, ...]:
-    """Parse the definitions of typed columns. Raises `ArgumentTypeError`."""
+    """Parse a command-line option that defines the table columns to derive from message bodies.
+
+    Raises `ArgumentTypeError`.
+    """
     try:
         return parse_schema(text)
     except ValueError as error:

@@ -29,7 +29,10 @@ REQUEST_TIMEOUT = 5.0
 
 
 def destination(text: str) -> Destination:
-    """Parse `HOST:PORT`, `:PORT` for all addresses, or `-`. Raises `ArgumentTypeError`."""
+    """Parse the option that says where the archive job publishes its status. Raises `ArgumentTypeError`.
+
+    `HOST:PORT` is an HTTP address to listen on, `:PORT` listens on all addresses, and `-` means standard output.
+    """
     if text == "-":
         return "-"
     everywhere = "[::]" if has_dualstack_ipv6() else "0.0.0.0"  # noqa: S104 as requested
@@ -46,7 +49,7 @@ def destination(text: str) -> Destination:
 def status_reporter(target: Destination | None) -> Iterator[StatusCallback]:
     """Yield a callback that publishes the archive job's status, over HTTP or on standard output.
 
-    Raises `OptionError` if the HTTP address cannot be bound.
+    If `target` is None, the callback does nothing. Raises `OptionError` if the HTTP address cannot be bound.
     """
     if not isinstance(target, Address):
         yield _print_status if target else lambda _: None

@@ -21,7 +21,10 @@ from forebay_spark.archive.tasks import SparkStoppedError, has_stopped
 log = logging.getLogger(__name__)
 
 QUEUES_PER_STORE = 4
-"""Maximum number of queues of one Store that are archived at the same time."""
+"""Maximum number of queues of one Store that are archived at the same time.
+
+A queue does not count while it commits a batch or waits to do so.
+"""
 GATHERING_SECONDS = 5.0
 """Maximum seconds that a commit waits for the batches of other queues, so that they can share it.
 
@@ -29,12 +32,15 @@ The time counts from the start of each pass over the queues.
 """
 COMPACTION_SECONDS = 600.0
 STOP_SECONDS = 20.0
-"""Seconds that batches in progress get to finish when the job stops. Abandoning them is as safe as a crash."""
+"""Seconds that the batches in progress get to finish when the archive job stops.
+
+After that they are abandoned. This is safe, because the job recovers from it as it does from a crash.
+"""
 POLL_SECONDS = 0.05
 
 
 class _Worker:
-    """A long-lived thread that runs one task, such as archiving a queue, once for each call of `start`."""
+    """A long-lived thread that runs one task, such as archiving a queue, when `start` is called while it is idle."""
 
     def __init__(
         self, name: str, work: Callable[[], None], slot: AbstractContextManager[object], *, quiet: bool

@@ -28,19 +28,19 @@ COUNTER_NAMES = (
 
 @dataclass(frozen=True)
 class QueueStatus:
-    """The state of one queue of one Store."""
+    """The archive job's status for one queue of one Store."""
 
     store: str
     queue: str
     lag: int | None = None
-    """Messages that were waiting to be archived when the Store last answered; None until it has."""
+    """Number of messages that were waiting to be archived at the Store's last response; None before the first."""
     last_commit: datetime | None = None
     """When messages of this queue were last committed to the archive, by this run or an earlier one.
 
     It does not advance while the queue is empty.
     """
     error: str = ""
-    """Why the latest attempt failed; empty if it succeeded."""
+    """Why the latest attempt to archive this queue failed; empty if it succeeded."""
     misfit_percent: int | None = None
     """The percentage of recently archived messages whose bodies do not fit the table's schema.
 
@@ -57,7 +57,10 @@ class ArchiveStatus:
     """The status of a running archive job at one moment: its totals, and the state of each queue."""
 
     totals: Mapping[str, int]
-    """Counts since the job started, by the names in `COUNTER_NAMES`, and the number of uncleared `gaps`."""
+    """The archive job's counters since it started, keyed by the names in `COUNTER_NAMES`.
+
+    The extra key `gaps` has the number of records of missing messages that the user has not cleared.
+    """
     queues: tuple[QueueStatus, ...]
     error: str = ""
     """Why the latest compaction or vacuum failed; empty if it succeeded."""

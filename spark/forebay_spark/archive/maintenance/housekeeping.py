@@ -51,10 +51,10 @@ def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[
 
 
 def _has_invalid_uri(file: TableFile) -> bool:
-    """Return whether a file's path in the Delta log has an unescaped colon in its queue directory.
+    """Return whether a file must be rewritten because its logged queue directory has an unescaped colon.
 
     delta-spark cannot read a table that has such a path. These paths come from earlier Forebay releases, or from
-    converting a Parquet archive.
+    converting a Parquet archive. Empty files, and files whose queue or date is null, are not rewritten.
     """
     directory = file.logged_path.partition("/")[0]
     return file.is_replaceable and file.rows != 0 and directory.startswith(QUEUE_PREFIX) and ":" in directory

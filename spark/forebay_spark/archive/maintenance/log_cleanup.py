@@ -35,7 +35,7 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import FileInfo, Storage
 
 VACUUM_SECONDS = 3600.0
-"""Seconds between two vacuums of the Delta table while the archive job runs continuously."""
+"""Minimum seconds between two vacuums of the Delta table while the archive job runs continuously."""
 _DAY = timedelta(days=1).total_seconds()
 _VERSIONED = re.compile(r"\d{20}\.(json|crc|checkpoint\..+|\d{20}\.compacted\.json)")
 _STAGED = re.compile(r"\d{20}\.[0-9a-f-]{36}\.json")
@@ -99,9 +99,9 @@ def _is_expired(log: Location, file: Location, first: int) -> bool:
 
 
 def _old_sidecars(storage: Storage, sidecars: Sequence[FileInfo], expired: Sequence[Location]) -> list[Location]:
-    """Filter out the Delta checkpoint sidecar files that an unfinished checkpoint may still need.
+    """Return the Delta checkpoint sidecar files that cannot belong to a checkpoint that is still being written.
 
-    Return the rest: files from before yesterday, and newer ones that belong to an expired checkpoint.
+    These are the files from before yesterday (UTC), and newer files that belong to an expired checkpoint.
     """
     yesterday = (time.time() // _DAY - 1) * _DAY
     recent = [file.location for file in sidecars if file.modified >= yesterday]

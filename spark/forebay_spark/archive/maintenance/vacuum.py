@@ -58,7 +58,7 @@ class Vacuum:
         self._removals: dict[Location, set[Location]] = {}
 
     def run(self, count: Count, stopping: Callable[[], bool]) -> None:
-        """Delete the unused data files and the log versions that are older than the table's retention period.
+        """Delete the unused data files and the log versions that have passed their respective retention periods.
 
         Raises `ForebayError` or `OSError`.
         """

@@ -1,1 +1,1 @@
-"""The columns that a Delta table parses from message bodies: their versions, changes and values."""
+"""Defines, versions and fills the columns of a Delta table that are derived from message bodies."""

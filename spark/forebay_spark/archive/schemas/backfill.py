@@ -3,7 +3,7 @@
 Other jobs may write to the table meanwhile. These rules apply:
 
 - A column to backfill may be computed from other columns. Those input columns are then filled too, but only where they
-  are null.
+  are null. An input that is given in `--schema` is filled like the columns to backfill.
 - If a row has no stored body, a computed column is filled only if none of its inputs is null.
 - Protobuf returns a default, such as 0, for a field that a body lacks. Without `--allow-nulls`, such a default counts
   as a missing value. It does not replace a stored value, and does not change a value that was computed from a field of

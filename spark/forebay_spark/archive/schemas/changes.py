@@ -39,7 +39,7 @@ This amount is quick enough to rewrite and commit between two batches of the arc
 def apply_options(destination: Destination, delta_log: DeltaLog, options: TableOptions, queues: Sequence[str]) -> None:
     """Apply a job's schema and table options to the Delta table's columns and properties.
 
-    All columns change in one commit. Raises `ForebayError` or `OSError`, in which case no column has changed.
+    All columns change in one commit, so a failure cannot leave them partly changed. Raises `ForebayError` or `OSError`.
     """
     # A longer retention comes first, because it keeps vacuums from deleting the files of a slow widening.
     delta_log.set_properties(options.longer_retention)

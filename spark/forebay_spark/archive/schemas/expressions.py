@@ -68,7 +68,10 @@ class RowEvaluator:
         self._compile()
 
     def __call__(self, tasks: Sequence[RowTask[T]]) -> list[T]:
-        """Run the tasks as one Spark job, each in its own partition. Raises as `SparkRunner` does."""
+        """Run the tasks as one Spark job, which evaluates the table's SQL between their read and write steps.
+
+        Each task has its own partition. Raises `SparkFailedError`, `SparkCancelledError` or `SparkStoppedError`.
+        """
         with task_errors(self._spark):
             rows = self._enforce(self._compute(self._source(tasks)))
             write = partial(_write, tasks, self._schema.append(pa.field(REJECTED, pa.bool_())))
@@ -143,8 +146,9 @@ class RowEvaluator:
     def _enforce(self, rows: DataFrame) -> DataFrame:
         """Check the rows against the table's constraints, and add the flag column `REJECTED`.
 
-        If a row violates a constraint, the body-derived columns that this constraint uses are set to null, or to their
-        earlier values in a backfill. The flag is set if the row still violates a constraint after that.
+        If a row with a body violates a constraint, the body-derived columns that this constraint uses are set to null.
+        A backfill without `--allow-nulls` restores their earlier values instead. Columns in the rules' `preserved` set
+        are not changed. The flag is set if the row still violates a constraint after that.
         """
         if not self._violations:
             return rows.withColumn(REJECTED, sql.lit(False))
@@ -169,7 +173,10 @@ class RowEvaluator:
 
 
 class EvaluatorCache:
-    """Caches the SQL evaluators of recently used table schemas, because checking one takes many calls to the JVM."""
+    """Caches the `RowEvaluator` of each recently used table schema.
+
+    Creating an evaluator validates the table's SQL, which takes many calls to the JVM.
+    """
 
     def __init__(self) -> None:
         self._latest: tuple[tuple[TableRows, RowEvaluator], ...] = ()
@@ -211,7 +218,8 @@ def _with_error(failed: Column, problem: str) -> Column:
 def _cast(source: Column, source_type: DataType, kind: ColumnType) -> Column:
     """Cast the result of a SQL expression to the type of its table column.
 
-    Where a plain `CAST` would silently change a number, as from 1.5 to 1, the query fails instead.
+    The expression fails if an integer column would lose a fraction, or a float column would round an integer or turn a
+    number into zero or infinity. A plain `CAST` would make these changes silently.
     """
     value = source.cast(str(kind))
     is_float = kind.name in ("FLOAT", "DOUBLE")
@@ -258,7 +266,10 @@ def _is_readable(value: Column, kind: ColumnType) -> Column:
 
 
 def _with_backquotes(condition: str, names: Sequence[str]) -> str:
-    """Replace the double quotes that deltalake puts around column names with backquotes. Spark would read a string."""
+    """Replace the double quotes that deltalake puts around column names in a SQL condition with backquotes.
+
+    Spark would read a double-quoted name as a string literal.
+    """
     return re.sub(
         r"""'[^']*'|"([^"]*)\"""", lambda found: quoted(found[1]) if found[1] in names else found[0], condition
     )

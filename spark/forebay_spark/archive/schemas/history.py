@@ -40,11 +40,11 @@ class BodySchema:
     columns: tuple[Column, ...] = ()
     time_zone: str = ""
     message: MessageType | None = None
-    """The type of protobuf bodies. None for JSON."""
+    """The protobuf type of the message bodies, or None if the bodies are JSON."""
     message_depth: int = MAX_MESSAGE_DEPTH
     """Maximum depth to which nested protobuf messages are flattened when a queue first gets its columns.
 
-    The value comes from the job's options, and is not stored in the table.
+    Deeper messages are stored as JSON text. The value comes from the job's options, and is not stored in the table.
     """
 
 
@@ -73,9 +73,9 @@ class SchemaHistory:
         return cls(tuple(_decode(name, properties[name], properties) for name in names))
 
     def properties(self) -> dict[str, str]:
-        """Return the table properties that store this history.
+        """Return the Delta table properties that store all versions of the schema.
 
-        The latest schema is also stored where earlier releases read it.
+        The latest schema is also stored in the properties that earlier Forebay releases read.
         """
         latest = self.current("")
         properties = {SCHEMA_PROPERTY: format_schema(latest.columns), TIME_ZONE_PROPERTY: latest.time_zone}
@@ -169,11 +169,11 @@ class SchemaHistory:
         return replace(self, versions=(*history.versions, *added))
 
     def _with_queues(self, given: BodySchema, queues: Sequence[str], *, may_revert: bool) -> Self:
-        """Return the history with the job's new queues added to existing schema versions.
+        """Return the history with the job's new queues, which no version lists yet, added to existing versions.
 
-        A queue is new if no version lists it. It joins the versions of another queue of the same job. If there is no
-        such queue and the job specifies no schema, it joins those of a queue that uses the latest version. With
-        `may_revert`, it always joins the latter.
+        A new queue gets the same schema versions as an existing queue of the same job. If there is none and the job
+        specifies no schema, it gets those of a queue that uses the latest version. With `may_revert`, it always gets
+        those of a queue that uses the latest version.
         """
         if not self.versions:
             return self
@@ -193,7 +193,7 @@ class SchemaHistory:
 
 
 def _parts(schema: BodySchema) -> dict[object, str]:
-    """Split a schema into definitions that can be compared, and map each to a description for messages.
+    """Split a schema into comparable definitions, and map each one to a description for error messages.
 
     The definitions are each column, each column without its type, the time zone, and the protobuf message type.
     """

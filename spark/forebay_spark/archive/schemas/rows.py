@@ -44,21 +44,27 @@ _ERROR_BOUNDARY = re.compile(f"{ERROR_SEPARATOR}(?=column |the row )")
 
 @dataclass(frozen=True)
 class TableRows:
-    """The rules for turning messages into a table's rows: typed columns, partition date and constraints."""
+    """The settings for turning messages into the rows of a Delta table.
+
+    They define the columns that are derived from message bodies, the partition date, and the constraints.
+    """
 
     schema: pa.Schema
     """The Arrow schema of the whole table, including any columns that users have added themselves."""
     columns: tuple[Column, ...] = ()
     event_time: str = ""
-    """The column whose date partitions the table. The receive time is used where it is null or out of range."""
+    """Name of the event time column, whose date decides the partition of each row.
+
+    A row's receive time is used instead if its event time is null or outside the range `event_days`.
+    """
     drop_bodies: bool = False
     time_zone: str = ""
-    """The zone of times without an offset. Empty for UTC."""
+    """The time zone assumed for times in message bodies that have no UTC offset. Empty means UTC."""
     max_event_age: timedelta = DEFAULT_MAX_EVENT_AGE
     max_event_lead: timedelta = DEFAULT_MAX_EVENT_LEAD
     constraints: Mapping[str, str] = field(default_factory=dict)
     message: MessageType | None = None
-    """The type of protobuf bodies. None for JSON."""
+    """The protobuf type of the message bodies, or None if the bodies are JSON."""
     preserved: frozenset[str] = frozenset()
     """The columns whose stored values a backfill must not change."""
     completed: frozenset[str] = frozenset()
@@ -79,7 +85,7 @@ class TableRows:
 
     @property
     def computed(self) -> list[Column]:
-        """The columns with an expression, in the order in which they are evaluated."""
+        """The columns to compute with SQL expressions, in evaluation order. Those in `preserved` are left out."""
         return [column for column in self.columns if column.expression and column.name not in self.preserved]
 
     @property
@@ -98,7 +104,7 @@ class TableRows:
 
     @property
     def hidden_fields(self) -> list[pa.Field]:
-        """Return the temporary columns that are needed to evaluate computed columns, but are not stored."""
+        """The temporary columns that are needed to evaluate computed columns and constraints, but are not stored."""
         fields = [pa.field(column.name, arrow_type(column.type)) for column in self.columns if column.hidden]
         fields += (self.schema.field(name).with_name(STORED_PREFIX + name) for name in self.restorable)
         fields += (pa.field(UNSET_PREFIX + name, pa.bool_()) for name in self.replaced_inputs)
@@ -121,9 +127,9 @@ class TableRows:
         return replace(later, schema=self.schema) == self and set(self.schema) <= set(later.schema)
 
     def parse(self, rows: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
-        """Parse each row's `body`, and yield the rows with the parsed columns, `body_error` and `date` set.
+        """Parse each row's `body`, and yield the rows with the parsed columns and `body_error` set.
 
-        A row without a body is unchanged.
+        If the event time is one of the parsed columns, `date` is updated too. A row without a body keeps its values.
         """
         if not (fields := [column for column in self.columns if not column.expression]):
             yield self._fill(rows, {"body_error": pa.nulls(len(rows), pa.string())})
@@ -136,7 +142,10 @@ class TableRows:
             yield with_columns(part, {"date": self.dates(part)}) if has_event_time else part
 
     def read_column(self, bodies: pa.Array, column: Column) -> pa.Array:
-        """Parse bodies, and return their values for one stored column that has no expression."""
+        """Parse message bodies, and return the value that each one gives for `column`.
+
+        The column must be stored in the table, and must not be computed by a SQL expression.
+        """
         parts = [columns[column.name] for columns, _ in parse_bodies(bodies, [column], self._zone, self.message)]
         values = conform_array(pa.concat_arrays(parts), self.schema.field(column.name).type)
         return pc.if_else(bodies.is_null(), pa.nulls(len(values), values.type), values)
@@ -226,7 +235,10 @@ class TableRows:
 
 
 def _parts(error: str | None) -> Iterator[tuple[str, str]]:
-    """Yield (column name, problem) for each problem in a row's `body_error`. The name is empty if it has no column."""
+    """Split a row's `body_error` text into (column name, error text) pairs.
+
+    The name is empty for an error that names no column.
+    """
     for part in _ERROR_BOUNDARY.split(error) if error else ():
         named = re.match(r"column (\w+)", part)
         yield named[1] if named else "", part

@@ -46,7 +46,7 @@ def needs_copy(stored: pa.DataType, wanted: pa.DataType) -> bool:
 
 
 def widened(kind: ColumnType, stored: pa.DataType) -> ColumnType:
-    """Return a column type with its numeric types widened to those that the table stores."""
+    """Return the column type `kind`, with its numeric types widened to match `stored`, the table's Arrow type."""
     if holds(stored, arrow_type(kind)):
         return kind
     if kind.name == "STRUCT":
