@@ -24,9 +24,10 @@ from forebay.spill.errors import SpillAnswerError
 from forebay.spill.timetable import ROW_OVERHEAD
 
 UNORDERED = 1
-"""The time under which a Redis table sorts those rows that hold no messages, such as its state.
+"""The fixed sort value for those rows of a Redis `Timetable` that need no order.
 
-Rows of messages use the position of their last message as their time.
+Examples are the rows for state and for retained samples. A `Timetable` calls a row's sort value its time. Rows of
+message batches are sorted by the sequence number of their last message instead.
 """
 REMEDY = "run the release that wrote it, or delete it"
 BATCH_OVERHEAD = 185

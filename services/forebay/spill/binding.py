@@ -42,7 +42,10 @@ class SpillBinding:
         self._url = ""
 
     def open(self, url: str, durability: Durability | None, uid: str) -> Spill:
-        """Create the client. `uid` is the UID of the service's resource. The caller closes the client."""
+        """Create and return the service's Redis client, which the caller must close.
+
+        `uid` is the UID of the service's Kubernetes resource.
+        """
         self.spill = Spill(client_settings(url, durability, self._directory), self._service, uid, self._name)
         self.spill.label = lambda owner: f"{self._resource}/{self._label(owner)}"
         self.spill.on_filling(self._log_filling)

@@ -55,7 +55,8 @@ class Block(NamedTuple):
     times: Sequence[int]
     """The time at which each of the block's entries was appended to the queue, in order.
 
-    The times are in milliseconds since the epoch, and never decrease.
+    The times are in milliseconds since the epoch, and never decrease. A block of message batches (see `batch_rows`) has
+    sequence numbers here instead, and a block of dropped entries has zeros.
     """
     entries: list[bytes]
 

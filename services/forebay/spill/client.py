@@ -96,22 +96,23 @@ class Spill:
 
     @property
     def failing_over(self) -> bool:
-        """Whether writes are interrupted because Redis Sentinel is replacing a working master.
+        """Whether Redis Sentinel is replacing a working master, or did so within the last few seconds.
 
-        Unlike an outage, such a planned failover ends within seconds.
+        Such a planned failover interrupts writes, but unlike an outage, it normally ends within seconds.
         """
         return any(server.failing_over for server in self._topology.servers())
 
     @property
     def full(self) -> bool:
-        """Whether Redis refuses new entries."""
+        """Whether Redis is currently refusing new queue entries, for example because it is at its memory limit."""
         return bool(self._health.refusal)
 
     @property
     def refusing(self) -> bool:
         """Whether some or all writes to Redis are being refused.
 
-        Either Redis is full, or one of this service's backlogs has used up its share of the memory.
+        Redis is full, cannot write to its disk, or keeps its remaining memory from one of this service's large
+        backlogs.
         """
         return bool(self.write_problem)
 
@@ -141,7 +142,10 @@ class Spill:
 
     @property
     def usage(self) -> SpillUsage:
-        """Redis' memory use, with the bytes of this service's backlogs that compression has saved or can shrink."""
+        """Redis' memory use, and statistics on the compression of this service's backlogs.
+
+        The statistics are the bytes that compression has already saved, and the bytes that could still be compressed.
+        """
         backlogs = self._packable()
         states = [backlog.packing_state for backlog in backlogs]
         tables = [backlog for backlog in backlogs if isinstance(backlog, Timetable)]
@@ -165,9 +169,10 @@ class Spill:
         return next((server.last_problem for server in servers if not server.available), "")
 
     def authenticate(self, url: str) -> None:
-        """Use the credentials and options of a URL for new connections. Open connections stay.
+        """Switch to the credentials and options in the Redis URL `url` for future connections.
 
-        Raises `SpillSettingsError` if the URL is invalid or points to another server.
+        Connections that are already open are not affected. Raises `SpillSettingsError` if the URL is invalid or points
+        to another server.
         """
         address = parse_url(url)
         if address.location != self._address.location:
@@ -190,7 +195,10 @@ class Spill:
         self._fill.listen(listener)
 
     def on_state(self, listener: Listener) -> None:
-        """Call a listener on every state change. The listener must not block or raise."""
+        """Register a listener for changes in Redis' state, such as becoming available, unavailable or full.
+
+        The listener must not block or raise.
+        """
         self._health.listen(listener)
 
     async def ready(self) -> None:
@@ -370,8 +378,8 @@ class Spill:
     def _packable(self) -> list[Spool | Timetable]:
         """Return the Redis queues and schedules that a compaction job may compress.
 
-        This service must hold their leases. Queues that it took over from an earlier resource of the same name are left
-        out.
+        Only those whose lease this service holds are included. Of the data that it took over from an earlier resource
+        of the same name, the schedules are included, but the queues are not.
         """
         adopted = [table for client in self._predecessors.values() for table in client._timetables.values()]
         return [owned for owned in (*self._owned(), *adopted) if not owned.lease_holder.expired]

@@ -43,8 +43,8 @@ class Durable:
     async def wait(self) -> None:
         """Wait until Redis has saved the entries to disk. If Redis is unreachable, keep waiting.
 
-        Raises `SpillUnavailableError` if Redis restarts before confirming them. The entries may then be lost, and must
-        be appended again.
+        Raises `SpillUnavailableError` if that cannot be confirmed, for example because Redis has restarted or the
+        client was closed. The entries may then be lost, and must be appended again.
         """
         if self._round is None:
             return

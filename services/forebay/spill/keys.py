@@ -14,9 +14,9 @@ USERS_KEY = "forebay:{spill}:users"
 Each field names a service, and its value is the time at which that service's registration expires.
 """
 SUBSCRIPTION = "subscription"
-"""The word in a backlog owner's name that identifies it as a durable subscription of a ConduitNode.
+"""The word that marks a Redis backlog as belonging to a durable subscription of a ConduitNode.
 
-It is the second part of that name.
+It appears as the second part of the name of the backlog's owner.
 """
 
 
@@ -79,7 +79,7 @@ def user_field(service: str, uid: str) -> str:
 
 
 def lineage_key(service: str, name: str) -> str:
-    """Return the key of the Redis set that lists the UIDs of all resources that have had this name.
+    """Return the key of the Redis set that lists the UIDs under which resources of this name may have data.
 
     A resource that was deleted and recreated uses it to find its earlier data.
     """

@@ -126,7 +126,7 @@ class LeaseHolder:
 
     @property
     def token(self) -> bytes:
-        """The argument that a Lua script checks to verify that this process holds the lease on the backlog.
+        """The proof that this process holds the backlog's lease, encoded as an argument for Lua scripts.
 
         Raises `LeaseLostError` if no lease is held, or if it may have expired.
         """
@@ -168,7 +168,7 @@ class LeaseHolder:
         lease.writes = writes
 
     def invalidate(self) -> None:
-        """Give up the lease because Redis has lost data of this backlog.
+        """Give up the lease because data of this backlog in Redis is lost or unreadable.
 
         This forces the service to load the backlog again, and increments `epoch` so that it notices the loss.
         """

@@ -40,7 +40,7 @@ class SpillMetrics:
     script_seconds: float = 0.0
     """Seconds spent waiting for the replies to command pipelines."""
     reconnects: int = 0
-    """Number of connections made after the first."""
+    """Number of times that the client has connected again to a Redis server that it had used before."""
     leases_lost: int = 0
 
 

@@ -33,7 +33,7 @@ class PumpedQueue(Protocol):
         """Tell the queue that its latest reads from Redis and writes to Redis succeeded."""
 
     def failed(self) -> None:
-        """Tell the queue that Redis is unusable, so that it applies backpressure instead of overflowing to Redis."""
+        """Tell the queue that Redis is unusable or has refused its write, so that it applies backpressure."""
 
     def lost(self) -> None:
         """Tell the queue that it has lost the lease on its data in Redis, and must load that data again."""

@@ -80,7 +80,10 @@ def _options(spec: SpillSpec, read: ReadSecret) -> str:
 
 
 def client_settings(url: str, durability: Durability | None, directory: Path) -> SpillSettings:
-    """Return the client settings of a service with this data directory. Durability defaults to `everysec`."""
+    """Return the settings for a service's Redis client.
+
+    The service's data `directory` stores the ID under which it holds leases. `durability` defaults to `everysec`.
+    """
     return SpillSettings(
         url=url,
         durability="always" if durability is Durability.ALWAYS else "everysec",

@@ -1,4 +1,4 @@
-"""The base class of services that can store backlogs in Redis, which reports Redis' status for them."""
+"""The base class for services that can store backlogs in Redis. It reports the status of that Redis."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial

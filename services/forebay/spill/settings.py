@@ -65,7 +65,7 @@ class SpillSettings:
 
 @dataclass(frozen=True, slots=True)
 class SpoolSettings:
-    """Segment rotation and limits of one spool."""
+    """Settings of one Redis queue: its size and age limits, and when it starts a new Redis stream."""
 
     rotate_bytes: int = 10_000_000
     """Size in bytes at which a queue stops appending to its current Redis stream and starts a new one.
@@ -73,9 +73,9 @@ class SpoolSettings:
     The current stream must also have reached the age `rotate_age`.
     """
     rotate_age: float = 300.0
-    """Minimum seconds for which a queue appends to one Redis stream before starting a new one.
+    """Minimum age in seconds at which a Redis stream that has reached `rotate_bytes` is replaced with a new one.
 
-    This applies even if the stream has already reached `rotate_bytes`.
+    Until then, the queue keeps appending to it, unless delivery or a compaction takes the stream earlier.
     """
     limit_bytes: int | None = None
     """Maximum total bytes of a queue's entries, not counting dead letters, or None for no limit.

@@ -47,10 +47,10 @@ class PackingCounts(NamedTuple):
     added: int = 0
     """Cumulative bytes of Redis memory taken by the compressed blocks that jobs have written."""
     folded: int = 0
-    """The number of message batches in the existing compressed blocks, minus the number of those blocks.
+    """Number of Redis rows that compression has eliminated by merging message batches into blocks.
 
-    Each block is a single Redis row. This number makes it possible to report a lost block as the loss of all of its
-    batches.
+    Each block is a single row, so this is the number of batches in the existing blocks, minus the number of those
+    blocks. It makes it possible to report a lost block as the loss of all of its batches.
     """
     examined: int = 0
     """The position of the last message that a compaction has marked as not worth compressing, or 0.
@@ -141,7 +141,7 @@ class Timetable:
 
     @property
     def packing_state(self) -> PackingState:
-        """How many bytes of this schedule a compaction job could still compress, and how many jobs have saved."""
+        """The bytes of this schedule that could still be compressed, and the bytes that compression has saved."""
         return self.contents.packing_state if self.contents else PackingState(0, 0)
 
     @property

@@ -47,14 +47,15 @@ from forebay.spill.spool.removed_positions import RemovedPositions
 
 KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 RESEND_HEAD = 1000
-"""Number of entries that the service keeps for delivery when a compaction takes the rest of a stream.
+"""Number of entries that stay in the Redis stream being delivered when it is split for a compaction.
 
-They let the service continue sending while the compaction runs.
+The service can keep sending them while the compaction processes the rest of the stream.
 """
 SPLIT_TIMEOUT = 10.0
-"""Seconds that a compaction waits for services to hand over the unread part of their current streams.
+"""Seconds that a compaction waits for services to split the Redis streams that they are delivering.
 
-A service looks for such requests periodically, and this is long enough for two of those checks.
+Splitting moves a stream's unread end back to the backlog, where it can be compacted. A service looks for split requests
+periodically, and this is long enough for two of those checks.
 """
 POLL_INTERVAL = 0.1
 
@@ -62,9 +63,8 @@ POLL_INTERVAL = 0.1
 class Compactor:
     """The Redis operations with which a job compacts the backlogs of one service.
 
-    A compaction selects streams, writes their replacements to temporary streams, and then swaps those in.
-
-    Its methods raise `SpillUnavailableError`, `SpillCheckError` or `SpillAnswerError`.
+    A compaction selects streams, writes their replacements to temporary streams, and then swaps those in. The methods
+    raise `SpillUnavailableError`, `SpillFullError`, `SpillCheckError` or `SpillAnswerError`.
     """
 
     def __init__(self, client: BlockingClient, service: str, uid: str) -> None:
@@ -89,7 +89,10 @@ class Compactor:
         self.close()
 
     def close(self) -> None:
-        """Close the connection. Uncommitted staging streams expire, or a later `seal` deletes them."""
+        """Close the connection to Redis.
+
+        Any temporary streams that were written but not committed expire, or a later `seal` deletes them.
+        """
         self._client.close()
 
     def owners(self) -> list[str]:
@@ -202,7 +205,7 @@ class Compactor:
         )
 
     def reader(self, owner: str) -> str:
-        """Return the ID of the current lease on a queue, if its holder can read compressed blocks.
+        """Return the ID of the service's current lease on a queue, if that service can read compressed entries.
 
         Otherwise return "", which means that the queue must not be compressed now.
         """

@@ -13,7 +13,7 @@ EntryId = bytes
 class Input(NamedTuple):
     """One Redis stream of a queue that a compaction reads and replaces.
 
-    It holds backlog or deferred entries, and the service no longer appends to it.
+    It holds backlog or deferred entries. If it is part of a `Plan`, the service no longer appends to it.
     """
 
     kind: Kind
@@ -183,9 +183,13 @@ class Commit(NamedTuple):
     generation: int = 0
     """The version number of the queue's list of Redis streams after the commit."""
     remainder: Input | None = None
-    """The Redis stream with the end of the last input, which the compaction kept without rewriting it.
+    """The Redis stream that holds the unprocessed entries from the end of the compaction's last input stream.
 
-    It is None if there is no such part. Its `first` field is not filled in.
+    It is None if there are no such entries. Its `first` field is not filled in.
     """
     conflict: bool = False
-    """Whether the commit was aborted because the service had changed an input, or had lost its lease."""
+    """Whether the commit was aborted by a conflict with the service that owns the queue.
+
+    There are two such conflicts. The service changed or removed a Redis stream that was being compacted. Or the service
+    no longer holds the lease on the queue that the compaction plan requires.
+    """

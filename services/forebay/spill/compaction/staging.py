@@ -1,6 +1,7 @@
 """Writes a compaction's output to temporary Redis streams, called staging streams.
 
-They expire unless the compaction commits them in time, which makes them part of the queue.
+A commit makes them part of the queue. Streams that are not committed in time expire, or a later compaction deletes
+them.
 """
 
 import secrets
@@ -160,9 +161,10 @@ class EntryStager:
             self._flush(batch, nbytes)
 
     def _batch_capacity(self) -> float:
-        """Return how many bytes of entries the next write to Redis may contain.
+        """Return the size in bytes at which the next batch of entries is written to Redis.
 
-        A write must fit both the batch size limit and the space left in the stream that it goes to.
+        It is the batch size limit, or the space left in the stream that the batch goes to if that is less. The batch's
+        last entry may take it over this size.
         """
         outputs = self._writer.outputs
         used = outputs[-1].bytes if outputs else 0

@@ -13,7 +13,7 @@ from forebay.spill.redis.blocking import BlockingClient
 from forebay.spill.timetable import PackingCounts
 
 PAGE = 2000
-"""Number of keys read at a time."""
+"""Number of row keys that are read from a Redis table in one request."""
 
 
 class TableSummary(NamedTuple):

@@ -81,7 +81,7 @@ class Address:
 
     @property
     def persistent(self) -> bool:
-        """Whether the server must keep an append-only file."""
+        """Whether this URL requires the Redis server to persist its data in an append-only file."""
         return self.options.persistence != "optional"
 
 
@@ -190,7 +190,10 @@ def encode_options(options: dict[str, str]) -> str:
 
 
 def with_options(url: str, query: str) -> str:
-    """Append encoded options to a URL, without the byte order mark and line ending that a file may add to it."""
+    """Return a Redis URL with the already encoded options in `query` appended.
+
+    A byte order mark and surrounding whitespace are first removed from `url`, which may come from a file.
+    """
     url = url.removeprefix("\ufeff").strip()
     return f"{url}{'&' if '?' in url else '?'}{query}" if query else url
 

@@ -45,7 +45,7 @@ class AofSyncBarrier:
         return Durable(self._next, marker)
 
     async def close(self) -> None:
-        """Stop, and fail all pending handles."""
+        """Stop the background task, and fail the pending waits for appends to reach the disk."""
         await self._supervisor.close()
         self._drop_next()
         if self._current:

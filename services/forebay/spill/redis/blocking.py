@@ -33,7 +33,10 @@ ANSWER_TIMEOUT = 60.0
 
 
 Run = Callable[..., Reply]
-"""Runs one command, reconnecting and following redirections as needed. Raises `SpillError`."""
+"""The type of a function that runs one Redis command, reconnecting and following redirections as needed.
+
+The function raises `SpillError`.
+"""
 
 
 class PendingReply:
@@ -70,9 +73,9 @@ class PendingReply:
 class Pipeline:
     """A blocking Redis connection on which commands are sent without waiting for earlier replies.
 
-    After any error, including an error reply, the pipeline is no longer used, and the commands that had no reply are
-    run again one at a time. If one of those fails, the later ones are failed without being run, because they may depend
-    on it.
+    After any error, including an error reply, the pipeline is no longer used. The failed command and all other pending
+    commands are then run again one at a time. If one of those fails, the later ones are failed without being run again,
+    because they may depend on it.
     """
 
     def __init__(self, pool: ConnectionPool, run: Run) -> None:

@@ -28,13 +28,16 @@ from forebay.spill.settings import TlsFiles
 
 POLL_SECONDS = 0.1
 SKIP_SECONDS = 60.0
-"""Seconds for which a Sentinel is skipped after it failed to answer.
+"""Seconds for which a Sentinel is skipped after a query took longer than `ANSWER_SECONDS` and gave no report.
 
 During that time, it is asked only if no other Sentinel reports an available master.
 """
 
 _silent_until: dict[Endpoint, float] = {}
-"""Until when to skip each unresponsive Sentinel. All clients share it, because a job opens one per task."""
+"""For each unresponsive Sentinel, the monotonic time until which it is skipped.
+
+All clients in the process share this dict, because a job opens a new client for each task.
+"""
 
 
 class BlockingSentinels:

@@ -28,7 +28,7 @@ from forebay.util.private_file import PrivateFile
 KEEPALIVE_SECONDS = 2.0
 """Interval of the commands that keep a server or proxy from closing a connection as idle."""
 WRITE_BYTES = 16 << 10
-"""Size up to which the commands of a batch share one write to the socket."""
+"""Bytes of encoded Redis commands to collect before writing them to the socket together."""
 
 Send = Callable[[Sequence[Command]], Awaitable[list[Reply]]]
 
@@ -54,9 +54,10 @@ def new_connection(address: Address, endpoint: Endpoint | None, settings: SpillS
 
 
 class PipelinedConnection:
-    """Sends the batches of concurrent callers without waiting, and matches the replies in order.
+    """A Redis connection on which concurrent callers send batches of commands without waiting for each other.
 
-    The first failure breaks the connection permanently and fails all pending batches.
+    Replies are matched to the batches by their order. The first failure breaks the connection permanently and fails all
+    pending batches.
     """
 
     def __init__(self, connection: AbstractConnection, on_broken: Callable[[SpillUnavailableError], None]) -> None:

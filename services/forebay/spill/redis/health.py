@@ -28,11 +28,17 @@ class Change(Enum):
     """The ways in which the state of Redis can change, such as becoming available, unavailable or full."""
 
     AVAILABLE = "available"
-    """Connected and checked, or no longer full."""
+    """A Redis server was connected and passed its checks, or Redis accepts writes again after refusing them.
+
+    The event is also sent when a large backlog in a shared Redis may grow again.
+    """
     UNAVAILABLE = "unavailable"
     """Unreachable or misconfigured; see the event's reason."""
     FULL = "full"
-    """New entries are refused. Draining still works, unless the cause is that Redis cannot write to its disk."""
+    """Redis refuses new queue entries or, if several services share it, only those of large backlogs.
+
+    Existing entries can still be consumed, unless the cause is that Redis cannot write to its disk.
+    """
     RESTARTED = "restarted"
     """Redis was restarted or replaced, so its leases are invalid and it may have lost data.
 
@@ -46,7 +52,7 @@ class StateEvent:
 
     change: Change
     server: str
-    """The host and port of the Redis server whose state has changed."""
+    """The address of the Redis server whose state has changed, or "" if the event names no server."""
     reason: str = ""
     empty: bool = False
     """Whether the restarted Redis has lost all of the queues that this service had loaded from it.
@@ -119,9 +125,10 @@ class HealthMonitor:
         self.emit(StateEvent(Change.RESTARTED, str(server), empty=empty))
 
     def full(self, error: SpillFullError, topology: Topology, keys: Callable[[], Iterable[str]]) -> None:
-        """Record that Redis has refused a write because it is full, and notify the listeners.
+        """Record that Redis has refused a write because it is full.
 
-        Then send test writes in the background until the servers that hold `keys` accept writes again.
+        Unless that was already known, notify the listeners, and send test writes in the background until the servers
+        that hold `keys` accept writes again.
         """
         self._last_refusal = str(error)
         self._refused_at = time.monotonic()
@@ -138,7 +145,7 @@ class HealthMonitor:
             listener(event)
 
     async def close(self) -> None:
-        """Stop probing."""
+        """Stop the background test writes that check whether a full Redis has room again."""
         await self._supervisor.close()
 
     async def _probe(self, topology: Topology, keys: Callable[[], Iterable[str]]) -> None:

@@ -18,16 +18,16 @@ from forebay.spill.redis.sentinel_reports import MasterReport
 WAIT_MILLISECONDS = 250
 SLOW_SECONDS = 0.025
 SLOW_SHARE = 0.8
-"""A Redis WAIT counts as slow if it takes more than this fraction of the total time of a write.
+"""Fraction of a write's total time above which its wait for replicas (Redis WAIT) counts as slow.
 
-It must also take longer than `SLOW_SECONDS`.
+The wait must also take longer than `SLOW_SECONDS`.
 """
 PATIENCE_SECONDS = 3.0
-"""Total seconds of slow Redis WAIT commands after which writes stop waiting for a slow replica.
+"""Total seconds that writes may spend in slow waits for Redis replicas before a slow replica is skipped.
 
-The value is high enough that a brief load peak does not make writes skip a replica. A quick WAIT lowers the running
-total only a little, because it does not prove that the replica is fast: after a script that changed nothing, there is
-nothing to wait for.
+The value is high enough that a brief load peak does not make writes skip a replica. A quick WAIT command lowers the
+running total only a little, because it does not prove that the replica is fast: after a script that changed nothing,
+there is nothing to wait for.
 """
 RETRY_SECONDS = 5.0
 """Seconds after which writes wait again for a replica that was skipped for being slow or unresponsive.
@@ -87,18 +87,19 @@ class Replication(NamedTuple):
     def acknowledged_by(self, copies: int) -> int:
         """Return the highest replication offset that at least `copies` replicas have acknowledged.
 
-        If `copies` is not positive or exceeds the number of online replicas, return the master's offset. That offset is
-        otherwise usually higher: the WAIT command itself advances it, and replicas acknowledge that only a second
-        later.
+        If `copies` is not positive or exceeds the number of online replicas, return the master's offset. The master's
+        offset is usually ahead of the replicas, because the WAIT command itself advances it, and they acknowledge that
+        only a second later.
         """
         offsets = sorted((replica.offset for replica in self.having()), reverse=True)
         return offsets[copies - 1] if 0 < copies <= len(offsets) else self.offset
 
     def could_promote_another(self, report: MasterReport, holders: Collection[Replica]) -> bool:
-        """Return whether the Sentinel of `report` could promote a replica that lacks some writes.
+        """Return whether a failover could promote a Redis replica that lacks some writes, according to `report`.
 
-        `holders` are the replicas that have all the writes. Mostly, numbers of replicas are compared instead of
-        addresses, because a Sentinel may know a replica by its host name while the master knows it by its IP address.
+        `report` is one Sentinel's view, and `holders` are the replicas that have all the writes. The check mostly
+        compares numbers of replicas instead of addresses, because a Sentinel may know a replica by its host name while
+        the master knows it by its IP address.
         """
         excluded = report.excluded or ()
         connected = [replica.endpoint for replica in self.replicas]
@@ -144,9 +145,11 @@ class ReplicaWait:
         self.awaited = 0
         """Number of replicas that a write waits for."""
         self._resumed_offset = 0
-        """The replication offset reached when writes last began to wait for more replicas.
+        """The lowest replication offset at which `holders` may count a Redis replica as having all successful writes.
 
-        Earlier writes waited for fewer, so a replica counts as up to date only if it has reached this offset.
+        A replica that writes did not wait for, such as a slow one, may lack some of those writes. So when `resume`
+        starts waiting for more replicas, it advances this offset to cover the successful writes so far. The offset
+        stays 0 if nothing has been written yet.
         """
         self._has_written = False
         self._retry_at = -math.inf

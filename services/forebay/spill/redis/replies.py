@@ -54,7 +54,7 @@ class Entry(NamedTuple):
     """One entry of a stream."""
 
     id: bytes
-    """Stream ID, which identifies the entry in `ack`, `defer` and `dead_letter`."""
+    """The entry's Redis stream ID. Pass it to a queue's `ack`, `defer` or `dead_letter` method."""
     data: bytes
 
 
@@ -68,5 +68,5 @@ def parse_entries(reply: Iterable[tuple[bytes, Sequence[bytes]]]) -> list[Entry]
 
 
 def make_entries(ids: Iterable[bytes], data: Iterable[bytes]) -> list[Entry]:
-    """Pair IDs with their data."""
+    """Build `Entry` objects from matching sequences of Redis stream IDs and payloads."""
     return list(map(_entry, zip(ids, data, strict=True)))

@@ -28,7 +28,7 @@ class SentinelLink:
     def __init__(self, endpoint: Endpoint, tls: TlsFiles, connect_timeout: float) -> None:
         self.endpoint = endpoint
         self.problem = ""
-        """Why the last answer named no available master, or ""."""
+        """Why the last query to this Sentinel found no available Redis master, or ""."""
         self._tls = tls
         self._connect_timeout = connect_timeout
         self._working_login: Login | None = None

@@ -52,7 +52,10 @@ class MasterReport(NamedTuple):
     """Number of replicas, including those that are down."""
     sentinels: int = 1
     excluded: frozenset[Endpoint] | None = None
-    """The replicas that the Sentinel would not promote, or None if the user may not list them."""
+    """The replicas that the Sentinel would not promote to master.
+
+    It is None if the Sentinel's list of replicas is not available, because the client lacks permission to read it.
+    """
     promotable: frozenset[Endpoint] = frozenset()
     reachable: frozenset[Endpoint] = frozenset()
     """The addresses of the replicas that this Sentinel considers up.

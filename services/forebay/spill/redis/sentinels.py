@@ -49,7 +49,7 @@ class Sentinels:
 
     @property
     def failing_over(self) -> bool:
-        """Whether a working master is being replaced, or was replaced within the last few seconds."""
+        """Whether this client has seen a failover delay writes or replace the master in the last few seconds."""
         return time.monotonic() - self._failover_seen_at < RELOAD_SECONDS
 
     def note_failover(self) -> None:

@@ -67,7 +67,7 @@ class RedisServer:
 
     @property
     def available(self) -> bool:
-        """Whether a session is open."""
+        """Whether the connections to this Redis server are open."""
         return self._session is not None
 
     @property
@@ -77,7 +77,7 @@ class RedisServer:
 
     @property
     def failing_over(self) -> bool:
-        """Whether the Sentinels are replacing a working master, or did so within the last few seconds."""
+        """Whether a Sentinel failover has delayed writes or replaced the master in the last few seconds."""
         return self._sentinels is not None and self._sentinels.failing_over
 
     def session(self) -> RedisSession:
@@ -93,7 +93,7 @@ class RedisServer:
         self._address = address
 
     async def connected(self) -> RedisSession:
-        """Wait for a session and return it."""
+        """Wait until this Redis server is connected, and return its session (its set of open connections)."""
         while self._session is None:
             await self._up.wait()
         return self._session

@@ -120,7 +120,7 @@ class RedisSession:
 
     @property
     def failover_risk(self) -> FailoverRisk | None:
-        """Why a planned Sentinel failover could lose confirmed writes at present, if it could."""
+        """The reason why a planned Sentinel failover could currently lose confirmed writes, or None."""
         return self._guard.risk if self._guard else None
 
     async def appendfsync(self) -> str:

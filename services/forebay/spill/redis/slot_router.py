@@ -114,7 +114,7 @@ class SlotRouter:
         return server, asking
 
     async def _connected(self, server: RedisServer, error: AskError) -> RedisServer:
-        """Wait for a session to the target of a redirection, and return that server."""
+        """Wait until the server that a Redis Cluster redirection names is connected, and return that server."""
         endpoint = Endpoint(error.host or _host(server), error.port)
         target = self._topology.at(endpoint)
         try:

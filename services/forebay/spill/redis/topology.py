@@ -31,7 +31,7 @@ SlotMap = dict[range, list[Endpoint]]
 
 
 class Topology(Protocol):
-    """Finds the server that holds a slot."""
+    """The interface for finding the Redis server that holds a hash slot."""
 
     def server(self, slot: int) -> RedisServer:
         """Return the server of a slot. Raises `SpillUnavailableError` if it is unknown."""
@@ -46,13 +46,13 @@ class Topology(Protocol):
         """Record that a slot has moved to `server`."""
 
     def refresh(self) -> None:
-        """Read the slot map again soon."""
+        """Request that the map of Redis Cluster hash slots to servers be fetched again soon."""
 
     def authenticate(self, address: Address) -> None:
         """Use the credentials of `address` from the next connection on."""
 
     async def close(self) -> None:
-        """Close all servers."""
+        """Close the connections to all Redis servers."""
 
 
 def new_topology(address: Address, settings: SpillSettings, listener: SessionListener) -> Topology:
@@ -96,7 +96,7 @@ class SingleTopology:
             self._sentinels.address = address
 
     async def close(self) -> None:
-        """Close the server."""
+        """Close the connections to the Redis server, and to the Sentinels if there are any."""
         await self._server.close()
         if self._sentinels:
             await self._sentinels.close()
@@ -161,7 +161,7 @@ class ClusterTopology:
             server.authenticate(address)
 
     async def close(self) -> None:
-        """Close all servers."""
+        """Close the connections to all Redis servers of the cluster."""
         await self._supervisor.close()
         await asyncio.gather(*(server.close() for server in self._servers.values()))
 

@@ -39,15 +39,18 @@ TIMED_SURVEYS = 50
 The estimate is the shortest duration, because a busy service would inflate the mean.
 """
 REPORT_SECONDS = 0.04
-"""Seconds for which a Sentinel's report that no failover is in progress is used, beyond the query's round trip.
+"""Seconds for which a Sentinel's report that no failover is in progress stays valid.
 
-A Sentinel reports a failover for at least 100 ms (two of its timer ticks) before it promotes a replica, so this time
-must be shorter than that.
+The round-trip time of the query is added to this. A Sentinel reports a failover for at least 100 ms (two of its timer
+ticks) before it promotes a replica, so this time must be shorter than that.
 """
 SPREAD_SECONDS = 3.0
 """Seconds allowed for all Sentinels to learn that the one leading a failover has promoted a replica."""
 HOLD_SECONDS = 10.0
-"""Seconds after which a write that is delayed by a failover is reported as an outage."""
+"""Maximum seconds that a write's confirmation is delayed during a Redis failover.
+
+After that, the write fails as it would in an outage.
+"""
 WATCH_SECONDS = 1.0
 
 
@@ -69,9 +72,9 @@ class FailoverRisk(NamedTuple):
     description: str
     """The cause and its remedy."""
     is_surplus_entry: bool = False
-    """Whether the risk is only that a Sentinel counts an extra replica, which the master does not have.
+    """Whether the only risk is that a Sentinel counts an extra replica that the Redis master does not have.
 
-    That may be a backup client or an old address. All replicas of the master are up to date.
+    The extra entry may be a backup client or an old address. All actual replicas are up to date.
     """
 
 

@@ -48,7 +48,10 @@ class FairShare:
         measure: Callable[[], Mapping[OwnerKeys, int]],
         notify: Callable[[StateEvent], None],
     ) -> None:
-        """Create the limiter. `measure` returns the memory that each backlog of the service takes."""
+        """Create the object that limits this service's large backlogs in a shared Redis.
+
+        `measure` returns the memory that each backlog of the service takes.
+        """
         self.is_shared = False
         """Whether any other Forebay service stores its backlogs in the same Redis."""
         self._topology = topology

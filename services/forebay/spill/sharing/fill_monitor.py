@@ -12,9 +12,9 @@ from forebay.spill.sharing.memory_gauge import read_memory
 from forebay.util.spill_usage import FILLING_PERCENT, SpillUsage, combined_usage
 
 RELIEVED_PERCENT = FILLING_PERCENT - 5
-"""The percentage below which Redis' memory use must fall before it is reported as nearly full again.
+"""The percentage of Redis' memory use below which the "nearly full" warning is reset.
 
-This keeps the warning from flooding the log.
+The warning can be given again only after that, which keeps it from flooding the log.
 """
 
 

@@ -21,7 +21,10 @@ The fraction is small, because other services may be filling the same memory.
 
 
 async def read_memory(server: RedisServer) -> ServerMemory:
-    """Return a Redis server's memory use and limit, as INFO reports them. Raises `SpillError`."""
+    """Return a Redis server's memory limit and free memory, calculated from its INFO fields.
+
+    Raises `SpillError`.
+    """
     (reply,) = await server.session().run(Channel.WORK, [("INFO", "memory", "keyspace")])
     if isinstance(reply, ResponseError):
         raise translate_error(reply, server)

@@ -19,10 +19,10 @@ RESERVE_SHARE = 1 / 8
 MAX_RESERVE = 32 * MEBIBYTE
 LARGE_SHARE = 1 / 4
 MAX_TIMES_FREE = 16
-"""Once a shared Redis is nearly full, a backlog may grow only up to this many times the free memory.
+"""Maximum size of a growing backlog in a nearly full shared Redis, as a multiple of the free memory.
 
-The service's other backlogs are added to its size for this check, but each counts at most as much as the backlog that
-wants to grow.
+The service's other backlogs are added to the backlog's size for this check, but each counts at most as much as the
+backlog that wants to grow.
 """
 
 

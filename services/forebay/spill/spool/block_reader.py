@@ -47,9 +47,9 @@ class DecodedBlock(NamedTuple):
 class _CachedBlock(NamedTuple):
     block: DecodedBlock
     after: int
-    """The lowest entry position from which a read may use this cached block.
+    """The earliest read position in the Redis stream for which this cached block is the next block to read.
 
-    All entries between that position and the block have been removed, so such a read would reach this block first.
+    Any entries between that position and the block have been removed.
     """
 
 

@@ -157,7 +157,10 @@ class SpoolContext:
 
     @property
     def outdated(self) -> bool:
-        """Whether a compaction has replaced streams of this queue since its metadata was last read."""
+        """Whether the last lease renewal showed that the cached list of this queue's streams is out of date.
+
+        That happens when a compaction has replaced streams.
+        """
         return self.lease_holder.generation > self.metadata.generation
 
     async def reload(self) -> None:

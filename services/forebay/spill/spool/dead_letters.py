@@ -32,7 +32,10 @@ class DeadLetter(NamedTuple):
 
 
 def decode(entry_id: bytes, data: bytes) -> DeadLetter:
-    """Parse an entry of the dead-letter stream. A damaged one has no data, but can be listed and deleted."""
+    """Parse an entry of a queue's dead-letter stream.
+
+    An entry that is too short to parse gives a `DeadLetter` without data, so that it can still be listed and deleted.
+    """
     if len(data) < _HEAD.size:
         return DeadLetter(b"", f"damaged: {len(data)} bytes are too few for a dead letter", 0, 0, entry_id)
     time, tries, length = _HEAD.unpack_from(data)

@@ -64,7 +64,7 @@ class DroppedEntryReader:
             self._buffer = [entry.data for entry in block.entries]
 
     async def forget(self) -> None:
-        """Delete each Redis stream of dropped entries once `read` has returned all of its entries."""
+        """Delete from Redis the streams of dropped entries in which `read` has found no more entries."""
         context = self._context
         while context.metadata.dropped_streams and context.metadata.dropped_streams[0].id in self._finished:
             number = context.metadata.dropped_streams[0].id

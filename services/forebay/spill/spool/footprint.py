@@ -32,9 +32,9 @@ def stream_memory(length: int, nbytes: int) -> int:
 
 
 def spool_memory(metadata: SpoolMetadata) -> int:
-    """Return the approximate bytes of Redis memory that all streams of a queue take.
+    """Return the approximate bytes of Redis memory that a queue's entries and dead letters take.
 
-    Compressed streams count with their compressed size.
+    Compressed streams count with their compressed size. Entries that a compaction has dropped are not counted.
     """
     segments = sum(stream_memory(segment.length, segment.stored_bytes) for segment in metadata.segments())
     return segments + stream_memory(metadata.dead.entries, metadata.dead.bytes)

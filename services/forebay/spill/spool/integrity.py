@@ -6,7 +6,7 @@ These differences can be found:
   the metadata is just read again.
 - A stream's length differs from the metadata, or a Lua script found entries missing. The lease is invalidated. The next
   `load` counts the remaining entries so that they can be delivered, and reports the others as lost.
-- The queue's write counter is lower than under the previous lease. Redis has returned to an earlier state, which is
+- The queue's append counter is lower than under the previous lease. Redis has returned to an earlier state, which is
   reported even if the metadata and the streams agree.
 - A stream exists that the metadata no longer lists. It is added again, because its entries may never have been
   delivered.

@@ -3,8 +3,8 @@
 - The oldest entry is the one appended first, whether it is in the backlog, the deferred (retry) queue or the stream
   being delivered.
 - An entry that was already read for delivery is kept, because the receiver may have it. Dead letters are kept too.
-- The size limit never drops the newest entry. Otherwise, an entry larger than the limit would be dropped as soon as it
-  arrived.
+- The size limit always leaves one entry, normally the newest. Otherwise, an entry larger than the limit would be
+  dropped as soon as it arrived.
 - The limit applies to uncompressed sizes, so compressing a queue does not change which entries are dropped.
 - Dropped entries are returned to the service, which counts them and frees the data that they refer to.
 """

@@ -33,9 +33,9 @@ from forebay.util.aliases import renamed
 
 STAGED = b"staged:"
 PACKED = b"packed:"
-"""Marks a stream as compressed in the queue's metadata, as a prefix of one of the stream's fields.
+"""A prefix in a queue's metadata values that marks one of its Redis streams as compressed.
 
-Older releases that cannot read compressed streams fail to parse the field. They therefore refuse the whole queue
+Older releases that cannot read compressed streams fail to parse such a value. They therefore refuse the whole queue
 instead of misreading it.
 """
 
@@ -252,7 +252,7 @@ class SpoolMetadata:
 
     @property
     def entries(self) -> int:
-        """Total number of entries in all Redis streams of the queue, including its dead letters."""
+        """Total number of entries in the queue, including its dead letters."""
         return _depth(self.segments()).entries + self.dead.entries
 
     @property
@@ -288,7 +288,7 @@ class SpoolMetadata:
         return queue[0] if queue else None
 
     def segments(self) -> list[Segment]:
-        """Return all Redis streams of the queue, except for its dead letters.
+        """Return the Redis streams that hold the queue's entries, not counting dead letters and dropped entries.
 
         The stream being delivered comes first. The backlog streams follow, and then the deferred streams, both oldest
         first.
@@ -456,14 +456,17 @@ class ResendWindow:
 
     @property
     def span(self) -> int:
-        """Number of entries that were read after the position saved in Redis, including any moved elsewhere since."""
+        """Number of queue entries that were read for delivery beyond the read position saved in Redis.
+
+        This includes entries that have since been moved to another stream.
+        """
         return len(self._order)
 
     @property
     def uncheckpointed(self) -> int:
-        """Number of entries that were read after the position saved in Redis, and are still in the stream.
+        """Number of entries that were read beyond the saved read position, and are still in the Redis stream.
 
-        This includes those that are already acknowledged.
+        This includes entries that are already acknowledged.
         """
         return len(self._waiting) + len(self._settled)
 

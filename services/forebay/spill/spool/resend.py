@@ -37,7 +37,7 @@ class Promotion(NamedTuple):
     wait: float | None = None
     """Seconds until the queue's oldest deferred entries are due for a retry.
 
-    It is None if there are no deferred entries, or if the queue is already delivering a stream.
+    It is set only if their stream is next in line, but is not yet old enough to be selected. Otherwise, it is None.
     """
     recalled: int = 0
     """Number of entries that left the deferred (retry) queue to be delivered again."""
@@ -54,7 +54,7 @@ class Resender:
         self._context = context
 
     async def promote(self, min_deferred_age: float) -> Promotion:
-        """Select the queue's next Redis stream to deliver entries from.
+        """Select the queue's next Redis stream to deliver entries from, unless one is still being delivered.
 
         The oldest backlog stream is preferred. If there is none, the oldest stream of deferred entries is selected,
         provided that it is at least `min_deferred_age` seconds old.

@@ -101,7 +101,8 @@ class Spool:
     def state(self) -> SpoolState:
         """The entry counts and sizes of this Redis queue, from a cache.
 
-        They are accurate while this process holds the queue's lease.
+        The cache is kept up to date while this process holds the queue's lease. Changes made by a compaction job appear
+        only after the metadata has been read again.
         """
         return self._context.metadata.state()
 
@@ -140,7 +141,10 @@ class Spool:
 
     @property
     def settings(self) -> SpoolSettings:
-        """Rotation settings and limits. A new value applies from the next operation."""
+        """The queue's size and age limits, and the thresholds at which it starts a new Redis stream.
+
+        A new value applies from the next operation.
+        """
         return self._context.settings
 
     @settings.setter
@@ -331,8 +335,8 @@ class Spool:
     async def enforce(self, count: int = BATCH_ENTRIES) -> Dropped | None:
         """If the queue exceeds its size or age limit, drop up to `count` of its oldest entries and return them.
 
-        Call this repeatedly until it returns None. Entries that await acknowledgement are never dropped, and the size
-        limit never drops the newest entry.
+        Call this repeatedly until it returns None. Entries that await acknowledgement are never dropped. The size limit
+        always leaves one entry, normally the newest.
         """
         async with self._exclusive():
             return await self._limits.enforce(count)
@@ -360,9 +364,9 @@ class Spool:
             return await self._dropped.read(count)
 
     async def forget_dropped(self) -> None:
-        """Delete from Redis the entries that compactions have dropped and the method `dropped` has returned.
+        """Delete from Redis the streams of dropped entries that the method `dropped` has read to the end.
 
-        Call this only after the data that they refer to has been durably freed.
+        Call this only after the data that their entries refer to has been durably freed.
         """
         async with self._exclusive():
             await self._dropped.forget()
