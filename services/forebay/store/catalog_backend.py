@@ -125,7 +125,8 @@ class QueueBackend(LifecycleBackend):
     async def prepare(self) -> None:
         """Create the internal queue for delayed messages, if any exchange delays messages.
 
-        This must not be called while the lifecycle manager's catalog of stored data is locked.
+        This does nothing before the first `serve`. It must not be called while the lifecycle manager's catalog of
+        stored data is locked.
         """
         if self._serving:
             broker = self._serving.broker
@@ -144,9 +145,9 @@ class QueueBackend(LifecycleBackend):
         self._hub.letters.loading = False
 
     async def stored(self) -> Mapping[str, Settings]:
-        """Return the data ID of each queue on disk, with the immutable settings that its files show.
+        """Return the immutable settings of each queue on disk, by the ID of its data.
 
-        The only such setting is `maxPriority`.
+        Only `maxPriority` is returned, which is derived from the queue's directory.
         """
         found = await asyncio.to_thread(stored_queues, self._directory)
         return {data_id: {"maxPriority": priority} for data_id, priority in found.items()}
@@ -157,7 +158,10 @@ class QueueBackend(LifecycleBackend):
         return await asyncio.to_thread(lambda: {uid for uid in data_ids if (root / queue_path(uid)).is_dir()})
 
     async def serve(self, entries: Sequence[CatalogEntry]) -> Mapping[str, FieldViolation]:
-        """Open for clients exactly the queues in these catalog entries, and delete nothing. See `LifecycleBackend`."""
+        """Open the valid StoreQueues in `entries` for clients, and stop serving all other StoreQueues.
+
+        No data is deleted. Returns the errors by resource name. See `LifecycleBackend`.
+        """
         installed = Implementations()
         queues = [queue for queue in self._specs.map(entries) if queue and queue.implementation in installed]
         queues = [self.policies.apply(queue) async for queue in in_turns(queues)]
@@ -234,9 +238,10 @@ class QueueBackend(LifecycleBackend):
         return list(self._handovers.values())
 
     async def restore(self, entry: CatalogEntry, name: str, *, swap: bool) -> bool:
-        """Make retained queue data available again as a client-declared queue named `name`.
+        """Make the retained data of an earlier queue available again, as a client-declared queue named `name`.
 
-        Return False if there is no declaration to create the queue from.
+        If a client-declared queue of that name has messages, it is replaced only with `swap`. Return False if there is
+        neither such a queue nor a saved declaration from which to create one.
         """
         assert self._serving  # noqa: S101 - `serve` is called first
         queues = self._serving.broker.queues

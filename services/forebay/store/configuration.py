@@ -1,4 +1,4 @@
-"""Selects a store's resources from a configuration document: the Store, and its children other than users."""
+"""Selects a Store resource and its child resources, except users, from a configuration document."""
 
 from collections.abc import Container, Iterable, Sequence
 from dataclasses import dataclass, field
@@ -42,7 +42,7 @@ class Selection(BaseSelection[Store]):
     imports: dict[str, StoreImportSpec] = field(default_factory=dict)
 
     def is_child(self, result: ResourceResult) -> bool:
-        """Return whether a validation result is about one of this Store's child resources."""
+        """Return whether a validation result is about one of the child resources in this selection."""
         names = {
             "StoreExchange": self.exchanges.keys(),
             "StorePolicy": self.policies.keys(),

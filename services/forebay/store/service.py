@@ -190,11 +190,11 @@ class StoreService(BaseService[Store, Selection]):
                 self._serving.hub.check_progress()
 
     async def _watch_configuration(self) -> None:
-        """Reapply the current configuration whenever the outcome would now be different.
+        """Reapply the current configuration whenever applying it would now have a different result.
 
-        This is needed because the operator does not resend an unchanged configuration. The outcome changes when a
-        mirror pod is upgraded. It also changes when someone deletes an object that conflicted with a definition in a
-        StoreImport.
+        That happens when a mirror pod is upgraded, or when someone deletes an object that conflicted with a definition
+        in a StoreImport. The Store must do this itself, because the operator does not resend an unchanged
+        configuration.
         """
         while True:
             await self._clock.sleep(IMPORT_SECONDS)
@@ -285,7 +285,7 @@ class StoreService(BaseService[Store, Selection]):
         return Plan(results, changes)
 
     async def _apply_queues(self, store: Store, desired: DesiredState) -> dict[str, FieldViolation]:
-        """Apply a configuration to the queues, unless this pod is a mirror.
+        """Apply a configuration to the queues, unless this pod is a mirror or refuses to serve an outdated replica.
 
         Return the configuration errors by resource name.
         """
@@ -425,8 +425,8 @@ class StoreService(BaseService[Store, Selection]):
     async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
         """Return the handler for a client's gRPC call.
 
-        If another pod is the primary, the handler forwards the call there. Otherwise it runs the call in the virtual
-        host that the client chose.
+        If another pod is the primary, the handler normally forwards the call there. Otherwise it runs the call in the
+        virtual host that the client chose.
         """
         handler = with_chosen_host(call, handler)
         return await self._replica.forwarder.route(call, handler) if self._replica else handler

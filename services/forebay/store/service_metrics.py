@@ -12,7 +12,7 @@ from forebay.store.queueing.store_snapshot import StoreSnapshot
 
 PREFIX = "forebay_store"
 KINDS = ("MEMORY", "DISK", "REPLICAS")
-"""Alarm kinds."""
+"""The kinds of alarm that block publishers. Each has its own series in the alarm metric."""
 _GAUGES = {
     "arriving": "Messages that become ready when their commit is complete.",
     "ready": "Messages ready for delivery.",

@@ -53,12 +53,12 @@ from forebay.store.budgets.memory_shares import MemoryShares
 log = structlog.stdlib.get_logger(__name__)
 
 INDEXES = "places"
-"""Subdirectory of `DATA` for the message stores' indexes, if they are on disk."""
+"""Name of the subdirectory of `DATA` that holds the message stores' indexes, if those are kept on disk."""
 LOW_SPACE_FACTOR = 1.25
-"""Multiple of `storage.freeLimit` that sets the threshold for low disk space.
+"""Disk space counts as low when less than this multiple of the configured minimum is free.
 
-With less free space than that, the space of all deleted data is reclaimed. The factor covers the extra space needed to
-clear the disk alarm.
+The space of all deleted data is then reclaimed. The factor covers the extra space needed to clear the disk alarm. See
+`Storage.keep_free`.
 """
 
 
@@ -108,7 +108,7 @@ class CountedBodies:
         return await self._store.fetch(ids)
 
     def remove(self, ids: Sequence[bytes]) -> None:
-        """Drop one reference to each ID."""
+        """Drop one reference to each of these message bodies, unless the reference counts are unknown."""
         if self.counted:
             self._store.remove(ids)
 
@@ -349,7 +349,7 @@ class Storage:
             yield levels
 
     async def erase(self, uid: str) -> None:
-        """Delete a queue that is not running, and drop its message references."""
+        """Delete a queue that is not running, and release its references to stored message bodies."""
         try:
             for environment in self._levels(uid):
                 queue = await open_queue(BUILT_IN, environment)

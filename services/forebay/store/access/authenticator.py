@@ -29,7 +29,10 @@ One tracks pairs of client address and user name. The other remembers recent wro
 
 
 class LoopbackOnlyError(UnauthenticatedError):
-    """A user may not log in from the client's address or web page, whatever its credentials."""
+    """A user with `spec.loopbackOnly` tried to log in from another machine or from a disallowed web page.
+
+    Such a login is refused whatever its credentials.
+    """
 
 
 class Authenticator:
@@ -41,7 +44,11 @@ class Authenticator:
         self._clock = clock
         self._checker = PasswordChecker()
         self._failures: OrderedDict[tuple[str, str], float] = OrderedDict()
-        """For each client address and user name, the time by which its failed logins no longer count for throttling."""
+        """The login throttle's state for each pair of client address and user name.
+
+        The value is the monotonic time at which the pair's failed logins will all have expired. Each counted failure
+        extends it by `GUESS_SECONDS`.
+        """
         self._known_wrong: OrderedDict[int, None] = OrderedDict()
         """Hashes of the login attempts that had a wrong password, with the most recently tried one last.
 
@@ -78,7 +85,10 @@ class Authenticator:
     async def by_device_password(
         self, name: str, password: bytes, peer: Address, loopback: bool, is_connected: Callable[[], bool]
     ) -> User:
-        """Return the user whose password file has this name and password. Raises `UnauthenticatedError`."""
+        """Authenticate a device by its name and password, and return the user that the device belongs to.
+
+        The password is checked against that user's password files. Raises `UnauthenticatedError`.
+        """
 
         def is_wanted() -> bool:
             return is_connected() and not self._is_throttled(name, peer)
@@ -129,7 +139,11 @@ class Authenticator:
         return user
 
     def by_authority(self, authority: bytes, device: str, loopback: bool) -> User:
-        """Return the user whose device CA has signed a verified client certificate. Raises `UnauthenticatedError`."""
+        """Authenticate a device by the CA of its client certificate, and return the user that it belongs to.
+
+        `authority` is the CA that signed the already verified certificate, and `device` is the certificate's common
+        name. Raises `UnauthenticatedError`.
+        """
         if (user := self.users.by_authority.get(authority)) is None:
             raise _failed("no valid StoreUser has the certificate's authority in spec.devices")
         if not (0 < len(device) <= MAX_NAME_LENGTH and device.isprintable() and set(device).isdisjoint("/+#*")):

@@ -15,7 +15,7 @@ _PLACEHOLDER = re.compile(r"\{(username|clientId)\}")
 
 
 def filter_of_binding(key: str) -> Levels:
-    """Convert an AMQP binding key to an MQTT filter that matches the same topics, and possibly more."""
+    """Convert an AMQP binding key to an MQTT topic filter that matches the same topics, and possibly more."""
     levels = ["+" if level == "*" else level for level in swap_separators(key).split("/")]
     return levels[: levels.index("#") + 1] if "#" in levels else levels
 
@@ -35,7 +35,10 @@ class Rules(NamedTuple):
         return Rules(self.publish + rule.publish, self.subscribe + rule.subscribe, self.deny + rule.deny)
 
     def includes(self, other: "Rules") -> bool:
-        """Return whether these rules allow at least what `other` allows, and deny no more than it denies."""
+        """Return whether these rules allow at least what `other` allows, and deny no more than it denies.
+
+        Filters are compared one by one, so the result is False if several filters only cover another one together.
+        """
         pairs = (self.publish, other.publish), (self.subscribe, other.subscribe), (other.deny, self.deny)
         return all(
             any(covers(broad.split("/"), wanted.split("/")) for broad in wide)
@@ -55,9 +58,9 @@ class TopicFilters:
     __slots__ = ("_read", "_write")
 
     def __init__(self, ranks: Iterable[Rules], username: str, client_id: str) -> None:
-        """Build the filters from `ranks`, which are rule sets in order of precedence.
+        """Build one client's topic permissions from `ranks`, which are MQTT rule sets in order of precedence.
 
-        The first set with a matching filter decides, and within each set `deny` comes first.
+        For each topic, the first set with a matching filter decides. Within a set, `deny` filters take precedence.
         """
         names = {"username": username, "clientId": client_id}
         self._write: list[_Entry] = []
@@ -107,7 +110,7 @@ class TopicFilters:
 
 
 def _entries(filters: Iterable[str], names: Mapping[str, str], *, allows: bool) -> list[_Entry]:
-    """Build permission entries from MQTT topic filters, with the client's names in their placeholders.
+    """Build allow or deny entries from MQTT topic filters, filling in `{username}` and `{clientId}`.
 
     Some names are unsafe in a filter; see `is_plain_name`. For such a name, an allowing filter is dropped, and a
     denying filter gets the wildcard `+` in that level.

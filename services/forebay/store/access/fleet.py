@@ -41,7 +41,10 @@ class Fleet:
     rules: dict[str, dict[str, Rules]] = field(default_factory=dict)
     """The MQTT rules that apply to specific user or device names, by name and virtual host."""
     violation: FieldViolation | None = None
-    """The first configuration error found, which locks out only the devices that it concerns."""
+    """The first error found in the configuration of the user's devices, or None.
+
+    The error keeps only the affected devices from logging in.
+    """
 
     @classmethod
     def read(cls, user: StoreUser, document: ConfigDocument, parse: Callable[[str], PasswordFile]) -> "Fleet":

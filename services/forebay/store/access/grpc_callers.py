@@ -46,10 +46,11 @@ class GrpcCallers:
             server.guard.authorizer.proxy, server.guard.authorizer.admits = self._pods, self._admits
 
     def check_certificate(self, rules: Sequence[AccessRule], name: str) -> None:
-        """Check that only its StoreUser gives a certificate name access to the Store.
+        """Check that a StoreUser's certificate `name` would have no access to the Store without that user.
 
-        Raises `FieldError` if the Store's access rules admit the name too, because deleting the user would then leave
-        the certificate unrestricted.
+        Raises `FieldError` if the Store's access rules admit the name too, or if it belongs to the operator or the
+        Store's pods. Deleting the user would then leave the certificate unrestricted. Nothing is checked if the gRPC
+        server does not use TLS.
         """
         if not self._has_tls or name.endswith(USER_DOMAIN):
             return
@@ -74,10 +75,11 @@ class GrpcCallers:
         return cast("User | None", call.login) or self.user_of(call.caller) or UNRESTRICTED
 
     def end_changed(self, previous: Users) -> None:
-        """End the gRPC streams that a change to the users' configuration affects.
+        """End the gRPC streams that are affected by a change to the Store's users.
 
-        A stream ends if its caller's StoreUser was added, changed or removed, or has lost a virtual host. `previous`
-        has the users from before the change.
+        Each stream's user is looked up by the caller's certificate. The stream ends if that user was added or removed,
+        or has lost access. It also ends if one of that user's virtual hosts was removed. `previous` has the users from
+        before the change.
         """
         users = self._authenticator.users
         removed = previous.hosts - users.hosts
@@ -95,7 +97,8 @@ class GrpcCallers:
     def user_of(self, caller: Caller) -> User | None:
         """Return the StoreUser that a caller's certificate identifies, or None if the caller is not a user.
 
-        Raises `UnauthenticatedError` if that user may not log in.
+        The operator and the Store's own pods never count as users. Raises `UnauthenticatedError` if the user may not
+        log in.
         """
         if not self._authenticator.users.named_by(caller.names) or self._is_system(caller):
             return None

@@ -18,7 +18,10 @@ class PasswordChecker:
         self._costly = ThreadPoolExecutor(1, "costly-passwords")
 
     async def accepts(self, hashed: str, password: bytes, is_wanted: Callable[[], bool]) -> bool | None:
-        """Return whether a password is right, or None if `is_wanted` returns False when the check is about to start."""
+        """Check `password` against the hash `hashed` in a worker thread, and return whether it matches.
+
+        Returns None without checking if `is_wanted` returns False when the check is about to start.
+        """
         return await asyncio.get_running_loop().run_in_executor(
             self._costly if is_costly(hashed) else self._cheap,
             lambda: verify_password(hashed, password) if is_wanted() else None,

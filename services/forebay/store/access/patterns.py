@@ -52,13 +52,19 @@ _cached_search = lru_cache(CACHED_MATCHES)(_search)
 
 
 def matches(pattern: str, text: str) -> bool:
-    """Return whether a permission's pattern occurs in a name."""
+    """Return whether a permission's regular expression matches anywhere in `text`.
+
+    An empty expression matches nothing.
+    """
     # A name that is too long to be valid must not fill the cache.
     return pattern == ".*" or (_cached_search if len(text) <= 255 else _search)(pattern, text)
 
 
 def with_names(pattern: str, username: str, device: str) -> str:
-    """Replace `{username}` and `{device}` in a pattern. An empty name matches nothing."""
+    """Fill in the placeholders `{username}` and `{device}` in a permission's regular expression.
+
+    If a name is empty, its placeholder is replaced with an expression that never matches.
+    """
     names = {"username": username, "device": device}
     return _PLACEHOLDER.sub(lambda match: f"(?:{re2.escape(names[match[1]]) or NOTHING})", pattern)
 

@@ -16,7 +16,10 @@ class Permission(StrEnum):
 
 
 class Principal:
-    """A caller that may do everything. Subclasses restrict it."""
+    """The identity and permissions of a client of the broker.
+
+    This base class allows everything. Subclasses restrict it.
+    """
 
     name = ""
     """The login name."""
@@ -29,7 +32,7 @@ class Principal:
     """
     restricted = False
     revision = 0
-    """Number of times that the caller's permissions have changed."""
+    """Number of times that a user's permissions were updated in place. It stays 0 for other kinds of principal."""
 
     @property
     def default_host(self) -> str:

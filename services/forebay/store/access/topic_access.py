@@ -1,4 +1,4 @@
-"""Combines the patterns and the MQTT filters that restrict the routing keys of one client."""
+"""Checks which routing keys a client may use, given its regular expressions and MQTT topic filters."""
 
 from collections.abc import Mapping
 from functools import cached_property

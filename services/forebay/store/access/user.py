@@ -47,7 +47,7 @@ class PasswordHash:
         return cls(data[:SALT_BYTES], data[SALT_BYTES:])
 
     def accepts(self, password: bytes) -> bool:
-        """Return whether this is the password. An empty one never is."""
+        """Return whether `password` matches this hash. An empty password never does."""
         digest = hashlib.new(ALGORITHMS[len(self.digest)], self.salt + password).digest()
         return compare_digest(digest, self.digest) and bool(password)
 
@@ -75,7 +75,8 @@ class LoginSettings:
 class User(TopicAccess):
     """The permissions and login settings of one StoreUser.
 
-    If a configuration change takes access away, this object is revoked and replaced by a new one.
+    If a configuration change takes permissions away, this object is revoked and replaced by a new one. The removal of a
+    device or of a Store's virtual host is applied in place instead.
     """
 
     def __init__(
@@ -120,9 +121,10 @@ class User(TopicAccess):
         return self.filters_of(self.name, "")
 
     def includes(self, previous: "User") -> bool:
-        """Return whether this version of a user has all the access that the version `previous` had.
+        """Return whether this version of a user is certain to have all the access that the version `previous` had.
 
-        If so, the user's existing connections can stay open.
+        If so, the user's existing connections can stay open. Any change to the CAs of the user's devices counts as a
+        loss of access.
         """
         if (self.authorities, self.team) != (previous.authorities, previous.team):
             return False

@@ -75,8 +75,8 @@ class Users:
     ) -> "Users":
         """Return the `Users` that a newer configuration document defines.
 
-        A user that loses no access keeps its existing `User` object. The callback `check_certificate` is given a user's
-        certificate name, and must raise `FieldError` if that name is not allowed.
+        A user that loses no access normally keeps its existing `User` object. The callback `check_certificate` is given
+        a user's certificate name, and must raise `FieldError` if that name is not allowed.
         """
         users, valid = Users(), []
         for manifest, reading in zip(document.manifests, read_objects(document.manifests), strict=True):
@@ -161,7 +161,7 @@ class Users:
     def _continued(self, version: User) -> User:
         """Return the `User` object to use after a user's configuration has changed to `version`.
 
-        That is the existing object if the change takes no access away, and otherwise `version`.
+        That is the existing object if the change is certain to take no access away, and otherwise `version`.
         """
         known = self.by_name.get(version.name)
         return known if known and (version is known or version.includes(known)) else version

@@ -27,7 +27,7 @@ from forebay.util.reply_queues import DIRECT_REPLY_TO
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)
 _ACK_FIELDS = Struct(">4xQB")
 LARGE_BYTES = 256 << 10
-"""Body size in bytes from which a message must be admitted by the memory budget before it is read."""
+"""Body size in bytes at or above which a publish must wait for the memory budget before its body is read."""
 TRANSACTION_OVERHEAD = 1000
 """Estimated memory of each message in a transaction, besides its bytes."""
 
@@ -272,7 +272,11 @@ class Channel:
         return (Method.TX_SELECT_OK,)
 
     async def _tx_commit(self) -> Reply:
-        """Commit the transaction's messages and acknowledgements together, then apply its rejections and requeues."""
+        """Commit the transaction's messages and acknowledgements, then apply its rejections and requeues.
+
+        The messages and acknowledgements are committed atomically where the queues support that. Otherwise, the
+        acknowledgements are applied after the messages have been stored.
+        """
         transaction = self._end_transaction()
         for subscription in _subscriptions(transaction.settlements):
             subscription.check()

@@ -133,7 +133,10 @@ class AmqpConnection(ClientProtocol):
             (transport.pause_reading if self._paused else transport.resume_reading)()
 
     def _handle_frames(self, data: bytes) -> int:
-        """Handle the complete frames at the start of `data`, and return the number of bytes consumed."""
+        """Handle the complete frames at the start of `data`, and return the number of bytes consumed.
+
+        Handling stops early if a frame has to wait, or if the connection is closing.
+        """
         at = 0
         available = len(data)
         limit = self._link.frame_max
@@ -229,7 +232,10 @@ class AmqpConnection(ClientProtocol):
 
     # Flow control
     def _check_capacity(self) -> bool:
-        """Return whether the client may publish now. If not, register to resume when the congestion ends."""
+        """Return whether flow control lets the client publish now.
+
+        If not, arrange for this connection to resume when its virtual host is no longer congested.
+        """
         if not self._gate.congested:
             return True
         self._congested = True
@@ -296,7 +302,7 @@ class AmqpConnection(ClientProtocol):
             self._link.send(number, Method.CHANNEL_CLOSE, error.code, str(error), method)
 
     def end(self, error: ServiceError) -> None:
-        """Close the connection at once, first sending `error` to the client if that is possible."""
+        """End the client's session at once and start closing the connection, sending `error` if that is possible."""
         if self._lingering or not self._started:
             self._hang_up()
         elif not self._closing:
@@ -308,9 +314,9 @@ class AmqpConnection(ClientProtocol):
         asyncio.get_running_loop().call_soon(self._process)
 
     def _look_for_close(self) -> None:
-        """Discard a failed connection's input, and hang up when it has `connection.close` or `close-ok`.
+        """After a connection error, discard the input until the client sends `connection.close` or `close-ok`.
 
-        The bytes are searched directly, because the frame boundaries may have been lost.
+        The connection is then closed. The bytes are searched directly, because the frame boundaries may have been lost.
         """
         data = self._input
         self._input = self._input[-frames.OVERHEAD :]
@@ -320,7 +326,10 @@ class AmqpConnection(ClientProtocol):
             self._hang_up()
 
     async def _close_channel(self, number: int) -> None:
-        """Close a channel, and reply once its messages are stored. A client without confirms can rely on that reply."""
+        """Close a channel, and reply once its messages have been stored or refused.
+
+        The reply tells a client without confirms that none of its messages is still in flight.
+        """
         if channel := self._channels.get(number):
             await channel.finish()
             self._channels.pop(number, None)
@@ -376,7 +385,7 @@ class AmqpConnection(ClientProtocol):
         status.unacked = sum(len(channel.consuming.unacked) for channel in self._channels.values())
 
     def channels(self) -> list[ChannelStatus]:
-        """Return the status of the connection's channels, if the protocol has any."""
+        """Return the status of each open channel of the connection."""
         return [
             ChannelStatus(
                 number,

@@ -24,8 +24,8 @@ MAX_CONSUMERS = 1000
 Delivery = tuple[int, tuple[Subscription, int]]
 """An unacknowledged delivery, as the tuple (delivery tag, (subscription, offset)).
 
-The channel and the subscription number their deliveries separately. The subscription's number is the delivery tag plus
-the offset.
+The AMQP channel and the subscription number their deliveries separately. Adding the offset to the channel's delivery
+tag gives the number under which the subscription knows the delivery.
 """
 
 
@@ -51,9 +51,9 @@ class Consuming:
         self._unused_prefetch = UnusedPrefetch()
         self._has_priorities = False
         self._holders: dict[Subscription, None] = {}
-        """The subscriptions that receive no more messages, but still have unacknowledged deliveries.
+        """The subscriptions that belong to no active consumer, but are kept until their deliveries are settled.
 
-        They belong to cancelled consumers or to `basic.get` calls.
+        They come from cancelled consumers or from `basic.get` calls.
         """
         self._getters: dict[Queue, Subscription] = {}
         self._encoders: dict[Subscription, DeliveryEncoder] = {}

@@ -15,7 +15,7 @@ Table = dict[str, Any]
 Reply = tuple[Any, ...] | None
 """The reply to an AMQP method: the reply method, followed by its field values.
 
-It is None if the client has asked for no reply.
+It is None if there is no reply to send, for example because the client has asked for none.
 """
 
 

@@ -56,7 +56,7 @@ class Handshake:
         self._broker = broker
 
     def start(self) -> None:
-        """Answer the protocol header."""
+        """Send `connection.start` in reply to the client's protocol header."""
         self._link.reply(start_frame(self._link.client.has_certificate))
 
     async def handle(self, method: Method, values: list[Any]) -> None:

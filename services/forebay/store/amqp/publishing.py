@@ -36,9 +36,9 @@ class Envelope:
     route: Route
     serialized: bytes
     attributes: pb.Message
-    """A partial message with the fields that queues need when the message is published.
+    """A protobuf `Message` without a body, with the fields that queues need at publish time, such as priority.
 
-    It saves them from parsing the serialized message. See `SharedPublisher.publish`.
+    It saves the queues from parsing the serialized message. See `SharedPublisher.publish`.
     """
     copies: Sequence[str] = ()
     """Additional routing keys, from the `CC` and `BCC` headers."""
@@ -56,7 +56,7 @@ class Publishing:
 
     def __init__(self, link: Link, broker: Broker, routes: Routes, channel: int) -> None:
         self.expected = frames.METHOD
-        """The type of the channel's next frame."""
+        """The type of frame that the client must send next on this channel: method, content header or body."""
         self.confirming = False
         self.reply_queue = ""
         """Name of the private queue behind `DIRECT_REPLY_TO`; empty unless the channel consumes from it."""

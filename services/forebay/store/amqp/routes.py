@@ -27,7 +27,10 @@ class Route:
     fields: bytes
     """The `address` and `exchange` fields of the published messages, serialized as protobuf."""
     targets: tuple[str, ...] | None
-    """The names of the destination queues, or None if they depend on the message's headers."""
+    """The names of the destination queues, or None if each message must be routed separately.
+
+    That is necessary if an exchange on the route looks at more than the routing key, or can delay messages.
+    """
     version: int
     """The version of the exchanges and bindings from which `targets` was computed."""
 

@@ -7,9 +7,9 @@ import asyncio
 from collections.abc import Callable
 
 WAIT_SECONDS = 5.0
-"""Seconds after `basic.qos` with no new consumer until the prefetch is applied to the existing consumers.
+"""Seconds to wait for a new consumer after `basic.qos`, before applying its limit to existing consumers.
 
-A client that sets the prefetch for its next consumer starts that one much sooner.
+A client that means the prefetch limit for its next consumer starts that consumer much sooner.
 """
 
 

@@ -52,11 +52,13 @@ class DeliveryEncoder:
     def encode(
         self, contents: Sequence[bytes], earlier: Sequence[int], tag: int, large_bytes: int, *, counted: bool
     ) -> list[tuple[bytes, bytes]]:
-        """Encode deliveries, and return them as (frames, large body) pairs.
+        """Encode stored messages as AMQP delivery frames, and return a list of (frames, large body) pairs.
 
-        A body above `large_bytes` is returned separately, and must be sent after the frames; otherwise that item is
-        b"". `earlier` has each message's number of earlier deliveries, or -1 if unknown. If `counted`, that number
-        becomes a header.
+        A body above `large_bytes` is not framed. It is returned as the second item of a pair, and must be sent after
+        that pair's frames. Otherwise the second item is b"".
+
+        `earlier` has each message's number of earlier deliveries, or -1 if unknown. If `counted` is set, a number above
+        0 is also sent as a header.
         """
         channel = self._channel
         max_body_bytes = large_bytes if large_bytes + OVERHEAD < self._frame_max else self._frame_max - OVERHEAD

@@ -77,7 +77,10 @@ def _edit_headers(properties: Properties, before: Mapping[str, str], after: Mapp
 
 
 def _like(previous: object, text: str) -> object:
-    """Convert the text of an edited header to the type of its previous value, if that was an integer or a boolean."""
+    """Convert the text of an edited header to an integer or a boolean, if its previous value had that type.
+
+    Text that is not a valid value of that type is returned unchanged.
+    """
     if isinstance(previous, bool):
         return {"true": True, "false": False}.get(text, text)
     return int(text) if isinstance(previous, int) and _INTEGER.fullmatch(text) else text

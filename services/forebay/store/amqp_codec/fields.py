@@ -64,7 +64,10 @@ class Reader:
             raise AmqpError(Code.SYNTAX_ERROR, f"{data!r:.60} is not UTF-8") from None
 
     def table(self, depth: int = 0) -> dict[str, Any]:
-        """Read a table. Its values are those of JSON: a decimal becomes a float, and a byte array Base64 text."""
+        """Read an AMQP field table into a dict of JSON-compatible values.
+
+        A decimal becomes a float, and a byte array becomes Base64 text.
+        """
         inner, table = self._nested(depth), {}
         while inner.at < len(inner.data):
             name = inner.short_bytes().decode(errors="replace")

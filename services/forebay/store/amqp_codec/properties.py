@@ -106,7 +106,9 @@ def exchange_of(source: pb.Message | pb.Death | AmqpOctets) -> str:
 def for_delivery(message: pb.Message, delivery_count: int, max_bytes: int) -> bytes:
     """Encode the AMQP properties with which a stored message is delivered.
 
-    Headers are added for its dead-letter history, and for its delivery count if that is not 0.
+    Headers are added for its dead-letter history, its MQTT sender, and its delivery count if that is not 0. If the
+    message has no `amqp_properties` and the result would exceed `max_bytes`, all headers but those for the sender are
+    replaced by `x-forebay-headers-omitted`.
     """
     found = Properties.of(message)
     added: dict[str, Any] = {"x-delivery-count": delivery_count} if delivery_count else {}

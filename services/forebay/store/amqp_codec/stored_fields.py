@@ -39,7 +39,10 @@ _TEXT = ord("S")
 
 
 def _sized(sizes: Iterable[tuple[int, int]]) -> bytes:
-    """Return a regex that matches any of these (prefix byte, size) pairs: the byte, and then that many bytes."""
+    """Return a regex that matches a prefix byte followed by a fixed number of arbitrary bytes.
+
+    `sizes` lists the alternatives as (prefix byte, number of bytes) pairs.
+    """
     return b"(?:%b)" % b"|".join(rb"\x%02x.{%d}" % pair for pair in sizes)
 
 

@@ -80,7 +80,10 @@ class Arrivals(Sequence[Arrival]):
         )
 
     def runs(self, first: int) -> list[Run]:
-        """Return the messages as batches numbered from sequence number `first`, split wherever persistence changes."""
+        """Convert these new messages to `Run` batches, assigning sequence numbers that start at `first`.
+
+        A new batch begins wherever the messages change between persistent and transient.
+        """
         whole = Run(first, self.ids, self.sizes, self.contents, expiries=self.expiries, stored=self.stored)
         if isinstance(self.persistent, bool):
             whole.persistent = whole.filed = self.persistent

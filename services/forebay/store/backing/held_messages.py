@@ -48,14 +48,17 @@ class HeldMessages:
     def find(self, span: Span) -> list[Run]:
         """Return the messages in a sequence range, in order.
 
-        Raises `UnknownSpanError` if any is not in this collection.
+        Raises `UnknownSpanError` if any of them is not in this collection, or is kept only on disk (see `parked`).
         """
         start, stop = self._bounds(span)
         end = span.first + span.count
         return [run.part(max(0, span.first - run.first), end - run.first) for run in self._runs[start:stop]]
 
     def check(self, spans: Iterable[Span]) -> None:
-        """Raise `UnknownSpanError` unless all messages in these sequence ranges are fetched and unacknowledged."""
+        """Raise `UnknownSpanError` unless all messages in these sequence ranges are fetched and unacknowledged.
+
+        It is also raised for a message that is kept only on disk (see `parked`).
+        """
         for span in spans:
             self._bounds(span)
 

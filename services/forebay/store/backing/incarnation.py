@@ -29,11 +29,14 @@ counter's value are never assigned again.
 """
 INCARNATION_MARK = NOT_A_GAP + b"incarnation"
 NAMED_MARK = NOT_A_GAP + b"named"
-"""Name of a stored counter that shows whether all readers have sent the queue's incarnation ID.
+"""Name of a stored counter that reveals whether a reader reserved sequence numbers without the incarnation ID.
 
-Readers reserve sequence numbers, so that the queue does not reuse them. As long as every reader sends the ID when it
-does so, this counter is kept equal to the total reserved over all priority levels. Older releases do not update it, so
-it then falls behind that total.
+Readers reserve sequence numbers so that the queue does not reuse them. The queue's incarnation ID changes whenever its
+positions may be reused.
+
+The counter holds the total reserved over all priority levels. It is updated only while every reader sends the ID with
+its reservations. Older releases never update it. So if the counter differs from the real total, some reader may not
+have sent the ID. Renewing the ID sets the counter to the real total again.
 """
 UNNAMED_MARK = NOT_A_GAP + b"unnamed"
 """Name of a stored flag that says that a reader has used the queue without its incarnation ID.
@@ -65,9 +68,10 @@ class Incarnation:
         self._value = marks.get(INCARNATION_MARK)
         self._reserved = sum(value for name, value in marks.items() if name.startswith(RESERVED_MARK))
         self.has_unnamed = UNNAMED_MARK in marks or self._reserved != marks.get(NAMED_MARK, 0)
-        """Whether a reader may have reserved positions without sending the queue's ID since the ID changed.
+        """Whether some reader may have reserved queue positions without sending the queue's incarnation ID.
 
-        If so, a position that was saved without an ID may still be valid.
+        Only the time since that ID last changed counts. If this is true, a position that was saved without an ID may
+        still be valid.
         """
 
     def get(self) -> str:
@@ -121,9 +125,9 @@ class Periods:
         self._current = 0
 
     def current(self, reserved: Sequence[int], now_ms: int) -> int:
-        """Return a number that identifies the time from the queue's latest start to its next (a period).
+        """Return the ID of the queue's current period, which lasts from its latest start until its next restart.
 
-        The first call assigns the number, and stores it together with `reserved`: how far readers have reserved the
+        The first call assigns the ID, and stores it together with `reserved`: how far readers have reserved the
         sequence numbers of each priority level. Make that call before any more numbers are reserved.
         """
         if not self._current:
@@ -138,8 +142,8 @@ class Periods:
     def reserved_after(self, period: int, reserved: Sequence[int]) -> Sequence[int]:
         """Return how far readers had reserved each priority level's sequence numbers at the end of `period`.
 
-        A period is the time from one start of the queue to the next. If `period` has not ended yet, return `reserved`,
-        which has the current values.
+        A period is the time from one start of the queue to the next. If `period` is 0 or has not ended yet, return
+        `reserved`, which has the current values.
         """
         later = (levels for number, *levels in self._periods if number > period and len(levels) == len(reserved))
         return next(later, reserved) if period else reserved

@@ -15,7 +15,7 @@ MAX_COUNTED = MAX_DELIVERIES - 1
 class IndexPager:
     """Pages a queue's messages out of memory by making sure that the on-disk index has them.
 
-    It implements `Pager`. Transient messages are added to the index only when they are paged out.
+    It implements `Pager`. Transient messages are added to the index only when they have to leave memory.
     """
 
     def __init__(self, index: QueueIndex) -> None:
@@ -74,7 +74,10 @@ def count_delivery(index: QueueIndex, run: Run) -> None:
 
 
 def deliveries_after_requeue(run: Run) -> "array[int] | None":
-    """Return the delivery counts of unacknowledged messages, including the current delivery if it counts."""
+    """Return the delivery counts that a batch of unacknowledged messages will have once it is requeued.
+
+    The current delivery is added if the batch's `counted` flag is set. None means that all counts are 0.
+    """
     if not run.counted:
         return run.deliveries
     if run.deliveries is None:

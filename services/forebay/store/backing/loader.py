@@ -55,7 +55,10 @@ class MessageLoader:
         return loaded
 
     def _report_missing(self, runs: Sequence[Run], stored: dict[bytes, bytes | None]) -> None:
-        """Report the messages without a body, except those that were removed during the read."""
+        """Report to the queue index the messages whose bodies could not be read from the message stores.
+
+        Messages that were removed from the queue during the read are not reported.
+        """
         entries = (entry for run in runs for entry in zip(run.seqs, run.ids, strict=True))
         missing = ((seq, id) for seq, id in entries if stored.get(id, b"") is None)
         if held := {seq: id for seq, id in missing if self._index.holding(range(seq, seq + 1))}:
@@ -93,7 +96,10 @@ def _all_stored(run: Run) -> bool:
 
 
 def _with_loaded_contents(run: Run, batches: list[EntryBatch], stored: dict[bytes, bytes | None]) -> Iterator[Run]:
-    """Yield the parts of a message batch whose contents were read."""
+    """Attach the contents that were read from disk to a message batch, and yield the result.
+
+    The batch is split around any messages whose contents are missing, and those are left out.
+    """
     if run.stored is None and len(batches) == 1 and len(batches[0].ids) == len(run):
         bodies = [body for body in batches[0].bodies or () if body is not None]
         if len(bodies) == len(run):

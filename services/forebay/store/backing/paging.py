@@ -8,7 +8,7 @@ from forebay.store.backing.rates import QueueRates
 from forebay.store.backing.stages import QueueStages
 
 PAGE_OUT_MESSAGES = 8000
-"""Maximum number of contents paged out in one step."""
+"""Approximate limit on the number of messages whose contents are moved to disk in one paging step."""
 
 MIN_BETAS = 16384
 """Number of paged-out messages whose metadata may stay in memory, whatever the memory target."""
@@ -17,7 +17,10 @@ MIN_DELTA_BATCH = 4096
 """Minimum number of messages moved at a time to delta, the stage that is only on disk."""
 
 Q3_HEAD_MESSAGES = 256
-"""Number of messages at the head of the stage q3 that keep their metadata in memory, as they are needed next."""
+"""Number of paged-out messages at the head of the queue (stage q3) that keep their metadata in memory.
+
+Normal paging leaves them there, because they are needed next.
+"""
 
 
 class PagingPolicy:
@@ -58,7 +61,7 @@ class PagingPolicy:
         return before != (self.ram_count, stages.delta.count)
 
     def reduce_fully(self) -> None:
-        """Run paging steps until nothing changes."""
+        """Page messages out of memory repeatedly, until a paging step moves no more of them."""
         while self.reduce():
             pass
 

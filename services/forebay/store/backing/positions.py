@@ -33,10 +33,9 @@ class Level(Protocol):
         ...
 
     def drop(self, count: int) -> list[Run]:
-        """Take up to `count` messages that a length limit should drop, and return them, possibly without contents.
+        """Take up to `count` of this level's oldest ready messages, and return them, possibly without contents.
 
-        They are the oldest ones. With priorities, the queue's `LevelOrder` chooses the level. They stay unacknowledged
-        until `ack` or `requeue`.
+        They stay unacknowledged until they are acknowledged or requeued.
         """
         ...
 
@@ -99,7 +98,10 @@ class Level(Protocol):
 
 
 def get_levels(queue: BackingQueue) -> Sequence[Level]:
-    """Return the queue's optional `levels` property, priority 0 first; empty if it cannot be read by position."""
+    """Return a queue's priority levels, starting with priority 0, for reading messages by position.
+
+    The result is empty if the queue's implementation lacks the optional `levels` property.
+    """
     return getattr(queue, "levels", ())
 
 

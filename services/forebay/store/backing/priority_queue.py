@@ -30,9 +30,9 @@ RANK = 48
 The higher bits identify the priority level. They are 0 for the highest priority, so positions sort by priority first.
 """
 MAX_DROPPED_IN_TURNS = 10_000
-"""Number of dropped messages from which emptying a whole quorum queue takes a faster path.
+"""Minimum `count` at which a `drop` call that empties a quorum queue takes a fast path.
 
-Normally, messages are dropped one at a time, alternating between normal and high priority. The faster path drops all
+Normally, messages are dropped one at a time, alternating between normal and high priority. The fast path drops all
 messages of one priority, and then those of the other.
 """
 
@@ -236,7 +236,7 @@ class PriorityQueue:
         return [run.at_level(level) for level, queue in self._highest_first() for run in queue.expire(now_ms)]
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """Take and return expired ready messages that are only on disk.
+        """Take and return expired ready messages, including some of those that are only on disk.
 
         They stay unacknowledged until `ack` or `requeue`. See `BackingQueue`.
         """
@@ -338,7 +338,10 @@ class PriorityQueue:
 
     @property
     def duration(self) -> float:
-        """Seconds of traffic that the messages in memory represent, over all priority levels. See `BackingQueue`."""
+        """The number of messages in memory divided by the total message rate of all priority levels, in seconds.
+
+        It is infinite if the queue is idle.
+        """
         stats = self.insides()
         rates = sum(
             level.ingress_rate + level.egress_rate + level.ack_ingress_rate + level.ack_egress_rate for level in stats
@@ -346,7 +349,7 @@ class PriorityQueue:
         return sum(level.ram_count for level in stats) / rates if rates else inf
 
     def update_rates(self) -> None:
-        """Update the moving averages and the memory target. See `BackingQueue`."""
+        """Update the average message rates, and recompute how many messages to keep in memory. See `BackingQueue`."""
         for queue in self._levels:
             queue.update_rates()
 
@@ -362,9 +365,10 @@ class PriorityQueue:
                 queue.checkpoint()
 
     def mark(self, name: bytes, value: int) -> None:
-        """Raise a named counter (a mark) that is stored with the queue to `value`.
+        """Set a named counter (a mark) that is stored with the queue to `value`.
 
-        The value becomes durable together with the messages published before this call. See `QueueIndex.mark`.
+        A counter never decreases, unless its name begins with `marks.PINNED`. The value becomes durable together with
+        the messages published before this call. See `QueueIndex.mark`.
         """
         if self._shared_marks:
             self._use(0).mark(name, value)
@@ -402,7 +406,7 @@ class PriorityQueue:
                 stack.callback(queue.close)
 
     def erase(self) -> None:
-        """Drop all message references and delete the files. See `BackingQueue`."""
+        """Delete the queue's files, and release its references to stored message bodies. See `BackingQueue`."""
         for queue in self._levels:
             queue.erase()
 

@@ -80,7 +80,10 @@ class LevelStats:
     """Maximum number of messages to keep in memory; None if unlimited."""
     ram_count: int
     ram_bytes: int
-    """Size of the contents in memory, including unacknowledged messages and unsaved index entries."""
+    """Size of the contents in memory, including unacknowledged messages.
+
+    If the unsaved index entries are larger, it is their size instead.
+    """
     ingress_rate: float
     """Rate of published messages. Like the other rates, it is in messages per second."""
     egress_rate: float
@@ -117,9 +120,10 @@ class BackingQueue(Protocol):
         ...
 
     def settle(self, batch: Batch) -> int:
-        """Finish a written batch: make its new messages ready, and release the bodies of its removed ones.
+        """Complete the commit of a batch of changes that `write` has written to disk.
 
-        Return how many messages became ready.
+        The published messages in it become ready for delivery, and the stored bodies of the removed messages are
+        released. Return how many messages became ready.
         """
         ...
 
@@ -196,9 +200,10 @@ class BackingQueue(Protocol):
         ...
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """Take and return expired ready messages that are only on disk, a few thousand per call at most.
+        """Take and return expired ready messages, including those that are only on disk.
 
-        They stay unacknowledged until `ack` or `requeue`.
+        One call reads at most a few thousand messages of each priority level from disk. The returned messages stay
+        unacknowledged until `ack` or `requeue`.
         """
         ...
 
@@ -270,7 +275,10 @@ class BackingQueue(Protocol):
         ...
 
     def update_rates(self) -> None:
-        """Update the moving averages and the memory target. Call it every few seconds."""
+        """Update the average message rates, and recompute how many messages to keep in memory.
+
+        Call it every few seconds.
+        """
         ...
 
     @property
@@ -288,9 +296,10 @@ class BackingQueue(Protocol):
         ...
 
     def mark(self, name: bytes, value: int) -> None:
-        """Raise a named counter (a mark) that is stored with the queue to `value`.
+        """Set a named counter (a mark) that is stored with the queue to `value`.
 
-        The value becomes durable together with the messages published before this call. See `QueueIndex.mark`.
+        A counter never decreases, unless its name begins with `marks.PINNED`. The value becomes durable together with
+        the messages published before this call. See `QueueIndex.mark`.
         """
         ...
 
@@ -320,7 +329,7 @@ class BackingQueue(Protocol):
         ...
 
     def erase(self) -> None:
-        """Drop all message references and delete the files. Blocks."""
+        """Delete the queue's files, and release its references to stored message bodies. This blocks."""
         ...
 
     def check(self) -> None:
@@ -347,7 +356,8 @@ def get_damage(queue: BackingQueue) -> QueueDamage:
 def set_deliveries(queue: BackingQueue, span: Span, times: int, *, on_disk_only: bool = False) -> None:
     """Replace the delivery count of unacknowledged messages. `times` includes the current delivery.
 
-    With `on_disk_only`, the count applies only if the store crashes while the messages are unacknowledged.
+    With `on_disk_only`, the count applies only if the store crashes while the messages are unacknowledged. Nothing
+    happens if the queue's implementation lacks the optional `set_deliveries` method.
     """
     if method := getattr(queue, "set_deliveries", None):
         method(span, times, on_disk_only=on_disk_only)

@@ -112,7 +112,7 @@ class QueueProxy:
         return self._inner.expire(now_ms)
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """Take and return expired ready messages that are only on disk.
+        """Take and return expired ready messages, including some of those that are only on disk.
 
         They stay unacknowledged until `ack` or `requeue`. See `BackingQueue`.
         """
@@ -190,7 +190,7 @@ class QueueProxy:
         return self._inner.duration
 
     def update_rates(self) -> None:
-        """Update the moving averages and the memory target. See `BackingQueue`."""
+        """Update the average message rates, and recompute how many messages to keep in memory. See `BackingQueue`."""
         self._inner.update_rates()
 
     @property
@@ -203,7 +203,10 @@ class QueueProxy:
         self._inner.checkpoint()
 
     def mark(self, name: bytes, value: int) -> None:
-        """Store a named number, which becomes durable with the messages published before it; see `QueueIndex.mark`."""
+        """Set a named counter (a mark) that is stored with the queue to `value`.
+
+        The value becomes durable together with the messages published before this call. See `QueueIndex.mark`.
+        """
         self._inner.mark(name, value)
 
     def marks(self) -> dict[bytes, int]:
@@ -230,7 +233,7 @@ class QueueProxy:
         self._inner.close()
 
     def erase(self) -> None:
-        """Drop all message references and delete the files. See `BackingQueue`."""
+        """Delete the queue's files, and release its references to stored message bodies. See `BackingQueue`."""
         self._inner.erase()
 
     def check(self) -> None:

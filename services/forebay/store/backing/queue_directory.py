@@ -36,7 +36,10 @@ def level_names(disk: Disk, directory: str) -> list[str]:
 
 
 def index_directories(disk: Disk, directory: str) -> list[str]:
-    """Return the directories of a stored queue that hold an index: its priority levels, its own, or both."""
+    """Return the directories that contain the indexes of the queue stored in `directory`.
+
+    These are the subdirectories of its priority levels, `directory` itself, or both.
+    """
     levels = [f"{directory}/{name}" for name in level_names(disk, directory)]
     has_files = len(disk.names(directory)) > len(levels)
     return [*levels, directory] if has_files or not levels else levels

@@ -27,9 +27,9 @@ A load can exceed this if a single message is larger, or if the contents are sto
 """
 
 MIN_LOAD_BYTES = 64 << 10
-"""Minimum size of a load from disk, in bytes.
+"""The lowest value to which the byte limit for loading messages from disk can shrink.
 
-Loads shrink toward it while memory pressure pages them out again before they are delivered.
+The limit shrinks when a shortage of memory makes the queue page loaded messages out again before they are delivered.
 """
 
 MIN_LOAD_MESSAGES = 256
@@ -98,7 +98,7 @@ class QueueReader:
             stages.move_up()
 
     async def refill(self, limit: int | None = None) -> None:
-        """Refill the stage q3 from the on-disk stage, delta, if q3 is nearly empty.
+        """Load the metadata of the next on-disk messages, if the queue has almost none left in memory (stage q3).
 
         Read about `limit` messages at most.
         """
@@ -109,7 +109,11 @@ class QueueReader:
             self._stages.move_up()
 
     async def expired(self, now: int) -> list[Run]:
-        """Scan one window of the messages that are only on disk, and remove and return those that have expired."""
+        """Remove and return some of the expired messages that are only on disk.
+
+        The messages are scanned in ranges of `WINDOW` sequence numbers. The scan stops at the first range that has
+        expired messages.
+        """
         async with self._lock:
             taken = await self._take_expired(now)
             self._stages.move_up()
@@ -135,7 +139,8 @@ class QueueReader:
     async def purge(self, upto: int, done: Callable[[Run], None]) -> int:
         """Remove the messages that are only on disk and have sequence numbers below `upto`.
 
-        `done` is called with each removed batch. Return the number of messages removed.
+        They are removed in batches, and the last batch may reach beyond `upto`. `done` is called with each removed
+        batch. Return the number of messages removed.
         """
         removed = 0
         delta = self._stages.delta
@@ -236,8 +241,9 @@ class QueueReader:
     def _place_from_delta(self, runs: Sequence[Run], reserve: int) -> None:
         """Add messages that were just read from disk to the queue's in-memory stages.
 
-        Messages whose contents were loaded go to q4, from which they can be delivered. The others go to q3, which keeps
-        only metadata. If more messages remain on disk, the last `reserve` messages go to q3 in any case.
+        While q3 is empty, messages whose contents were loaded go to q4, from which they can be delivered. The others go
+        to q3, which keeps only metadata. If more messages remain on disk, the last `reserve` messages go to q3 in any
+        case.
         """
         stages = self._stages
         q4_budget = total(runs) - (reserve if stages.delta.count else 0)
@@ -252,7 +258,10 @@ class QueueReader:
                 stages.q3.append(self._pager.page_out(run.part(count, len(run))))
 
     def _place_loaded(self, requested: Sequence[Run], loaded: Sequence[Run]) -> None:
-        """Move messages whose contents were loaded from the stage q3 to q4, and drop those that were unreadable."""
+        """Make messages deliverable once their contents have been loaded, by moving them from stage q3 to q4.
+
+        Requested messages whose contents could not be read are dropped.
+        """
         q3 = self._stages.q3
         while q3.count:
             head = q3.pop_first()
@@ -300,7 +309,10 @@ def _peek(queue: Iterable[Run], count: int) -> list[Run]:
 
 
 def split_by_size(runs: Sequence[Run], max_bytes: int, *, at_least_one: bool = False) -> tuple[list[Run], list[Run]]:
-    """Split message batches into the leading messages that fit in `max_bytes`, and the rest."""
+    """Split message batches into the leading messages that fit in `max_bytes`, and the rest.
+
+    With `at_least_one`, the first message is included even if it does not fit.
+    """
     near: list[Run] = []
     for at, run in enumerate(runs):
         count = count_fitting(run, len(run), max_bytes) or int(at_least_one and not near)
@@ -317,7 +329,7 @@ def _within(runs: Iterable[Run], ranges: Sequence[range]) -> Iterator[Run]:
 
 
 def _covering(runs: Sequence[Run], seq: int) -> Run | None:
-    """Return the message batch that contains `seq`. The batches must be ascending."""
+    """Return the message batch that contains `seq`, or None. The batches must be ascending."""
     at = bisect_right(runs, seq, key=lambda run: run.first) - 1
     return runs[at] if at >= 0 and seq <= runs[at].last else None
 
@@ -340,7 +352,7 @@ class ExpiryScanner:
         return expired
 
     async def take_deep(self, now_ms: int) -> list[Run]:
-        """Check the next range of messages that are only on disk, and remove and return the expired ones."""
+        """Remove and return the next group of expired messages that are only on disk, if there are any."""
         runs: list[Run] = []
         if 0 < self._pager.soonest <= now_ms:
             runs = await self._reader.expired(now_ms)

@@ -27,7 +27,10 @@ class QueueWriter:
         self.size_bytes = 0
         """Total size in bytes of the published messages that are waiting for their commit."""
         self.releases: list[tuple[Bodies, list[bytes]]] = []
-        """Message store references to drop once their acknowledgement is durable."""
+        """The IDs of stored message bodies to release once the acknowledgements of their messages are committed.
+
+        Each list of IDs is paired with the message store that holds those bodies.
+        """
         self._index = index
         self._stages = stages
         self._rates = rates
@@ -53,7 +56,11 @@ class QueueWriter:
         return [make_span((0, first, count))]
 
     def acknowledge(self, seqs: range, bodies: Bodies, released: list[bytes]) -> None:
-        """Remove messages from the index. Their references to persistent bodies are released once that is durable."""
+        """Remove acknowledged messages from the queue index.
+
+        `released` has the IDs of their bodies in the message store `bodies`. Those are released once the removal is
+        committed.
+        """
         if isinstance(self._index, LoggedIndex):
             self._index.acknowledge(seqs, released)
         else:

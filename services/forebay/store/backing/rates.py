@@ -12,7 +12,11 @@ UPDATE_AFTER_PUBLISHES = 100
 
 
 class QueueRates:
-    """Exponential moving averages of four rates, in messages per second."""
+    """A queue's message rates, from which it computes how many messages to keep in memory.
+
+    The rates are exponential moving averages, in messages per second. There are four: those at which messages are
+    published and leave the ready state, and those at which they are fetched and acknowledged.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -32,7 +36,7 @@ class QueueRates:
 
     @property
     def total(self) -> float:
-        """Sum of the four rates."""
+        """The sum of the queue's ingress, egress, fetch and acknowledgement rates, in messages per second."""
         return self.ingress + self.egress + self.ack_ingress + self.ack_egress
 
     @property

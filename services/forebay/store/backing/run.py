@@ -171,7 +171,7 @@ class Run:
         return list(compress(self.ids, self.stored)) if self.stored else []
 
     def with_contents(self, contents: list[bytes] | None) -> "Run":
-        """Return a copy with these contents, or paged out if None."""
+        """Return a copy of this message batch with the given contents. None means that they are only on disk."""
         return self._changed(contents, self.deliveries, filed=self.filed, counted=self.counted, level=self.level)
 
     def with_deliveries(self, deliveries: "array[int] | None") -> "Run":
@@ -179,9 +179,9 @@ class Run:
         return self._changed(self.contents, deliveries, filed=self.filed, counted=False, level=self.level)
 
     def held(self, *, counted: bool) -> "Run":
-        """Return this message batch with its `counted` flag set as given, for a batch that is being fetched.
+        """Return this message batch, flagged with whether fetching it increases the messages' delivery counts.
 
-        The flag says whether the fetch increases the delivery count of the messages.
+        The result is a copy if the `counted` flag has to change.
         """
         if counted == self.counted:
             return self

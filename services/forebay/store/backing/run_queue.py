@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from forebay.store.backing.run import Run
 
 PIECE_MESSAGES = 32
-"""Size of the pieces into which a long message batch is split when only a few of its messages are taken.
+"""Number of messages per piece when a long batch is split because only a few of its messages are taken.
 
-Taking messages from a batch copies the rest of it.
+Taking messages from a batch copies the rest of it, so short pieces make later takes cheaper.
 """
 
 

@@ -68,7 +68,10 @@ class ScratchFile:
             return file.pread(size, offset)
 
     def pread_into(self, buffer: memoryview, offset: int, *, wait: bool) -> int | None:
-        """Fill a buffer and return the byte count, which is smaller only at the end of the file. See `File`."""
+        """Fill a buffer and return the byte count, which is smaller only at the end of the file. See `File`.
+
+        If `wait` is False and the file has moved to the real disk, read nothing and return None.
+        """
         if self._path and not wait:
             return None
         data = self.pread(len(buffer), offset)

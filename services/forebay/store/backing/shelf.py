@@ -104,9 +104,10 @@ class Shelf:
         self._unidentified.update(block for block in blocks if self._index.may_have_stored(_block(block)))
 
     async def add_first(self, positions: Sequence[int], max_bytes: int) -> tuple[list[Run], int]:
-        """Read and add as many messages at these ascending positions as fit in `max_bytes`. Drop unreadable ones.
+        """Read the messages at these ascending positions from disk, up to `max_bytes`, and track them as fetched.
 
-        Returns the messages, and the position from which to continue.
+        The first message is read even if it is larger. Unreadable messages are dropped. Returns the messages, and the
+        position from which to continue.
         """
         cover = range(positions[0], positions[-1] + 1)
         is_sparse = sum(map(len, self._index.holding(cover))) > SPARSE * len(positions)

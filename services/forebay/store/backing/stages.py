@@ -164,7 +164,7 @@ class QueueStages:
         self.delta.add(run.first, len(run), run.size_bytes)
 
     def move_up(self) -> None:
-        """Move messages forward into paging stages that have become empty, which are closer to delivery.
+        """Move messages forward through the paging stages, when a stage closer to delivery has become empty.
 
         The stage q3, which keeps only metadata in memory, must not be empty while the queue has messages that are only
         on disk. If it is, the last message of the delivery stage q4 is paged out into q3.

@@ -276,12 +276,15 @@ class VariableQueue:
     def all_held(self) -> list[Run]:
         """Return the unacknowledged messages, possibly without contents.
 
-        Omit those that are kept only on disk (parked).
+        Omit those that are kept only on disk, by `park` or by `shelf`.
         """
         return list(self._pending)
 
     def is_held(self, seq: int) -> bool:
-        """Return whether a message is fetched but unacknowledged, whether it is tracked in memory or only on disk."""
+        """Return whether a message is fetched but unacknowledged, including one that `park` has left on disk.
+
+        Messages that were handed to `shelf` do not count.
+        """
         return any(self._pending.overlapping(range(seq, seq + 1)))
 
     def park(self, span: Span) -> None:
@@ -306,9 +309,9 @@ class VariableQueue:
         self._after_operation()
 
     def fetch_parked(self, runs: Sequence[Run], *, counted: bool) -> list[Run]:
-        """Return messages that `park` left only on disk for delivery, like `fetch`.
+        """Record a new delivery of unacknowledged messages that `park` left only on disk, and return them.
 
-        The caller has already read them.
+        The caller has already read them from disk. As in `fetch`, `counted` increments their delivery counts.
         """
         held = [run.held(counted=counted) for run in runs]
         for run in held:
@@ -332,10 +335,10 @@ class VariableQueue:
 
     # Overflow, expiry and purge
     def drop(self, count: int) -> list[Run]:
-        """Take up to `count` messages that a length limit should drop, and return them, possibly without contents.
+        """Take up to `count` of the oldest ready messages, and return them, possibly without contents.
 
-        They are the oldest ones. With priorities, the queue's `LevelOrder` chooses the level. They stay unacknowledged
-        until `ack` or `requeue`.
+        They stay unacknowledged until `ack` or `requeue`. Fewer are returned if the rest must first be read from disk
+        with `warm_victims`.
         """
         stages, dropped = self._stages, []
         while count > 0 and len(stages):
@@ -367,7 +370,7 @@ class VariableQueue:
         return self._hold(expired) if expired else []
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """Take and return expired ready messages that are only on disk.
+        """Take and return expired ready messages, including some of those that are only on disk.
 
         They stay unacknowledged until `ack` or `requeue`. See `BackingQueue`.
         """
@@ -435,7 +438,10 @@ class VariableQueue:
         return self._writer.next_seq
 
     def occupied(self, within: range) -> list[range]:
-        """Return the sequence numbers of the ready and unacknowledged messages, as ascending, non-adjacent ranges."""
+        """Return the sequence numbers of the ready and unacknowledged messages, as ascending, non-adjacent ranges.
+
+        Those outside `within` may be omitted.
+        """
         stages, arriving = self._stages, self._writer.arrivals
         end = arriving[0].first if arriving else self.next_seq
         if (head := stages.head) and end - head.first == len(stages) and not self._pending.count:
@@ -459,8 +465,8 @@ class VariableQueue:
     def shrink(self) -> None:
         """Free as much memory as possible by paging messages out to disk.
 
-        This moves the contents of all messages to disk, and also the metadata of ready messages. If a checkpoint of the
-        index would free more memory, `checkpoint_due` becomes true.
+        This moves the contents of the ready and unacknowledged messages to disk, and also the metadata of all but the
+        first few ready messages. If a checkpoint of the index would free more memory, `checkpoint_due` becomes true.
         """
         stages = self._stages
         if stages.q4.count and stages.q4.first <= stages.warmed:
@@ -524,7 +530,7 @@ class VariableQueue:
         return self._paging.ram_count / rates.total if rates.total else inf
 
     def update_rates(self) -> None:
-        """Update the moving averages and the memory target. See `BackingQueue`."""
+        """Update the average message rates, and recompute how many messages to keep in memory. See `BackingQueue`."""
         self._rates.update()
         self._after_operation()
 
@@ -542,9 +548,10 @@ class VariableQueue:
         self._index.checkpoint(taken_only=True)
 
     def mark(self, name: bytes, value: int) -> None:
-        """Raise a named counter (a mark) that is stored with the queue to `value`.
+        """Set a named counter (a mark) that is stored with the queue to `value`.
 
-        The value becomes durable together with the messages published before this call. See `QueueIndex.mark`.
+        A counter never decreases, unless its name begins with `marks.PINNED`. The value becomes durable together with
+        the messages published before this call. See `QueueIndex.mark`.
         """
         self._index.mark(name, value)
 
@@ -578,7 +585,7 @@ class VariableQueue:
         self._index.close()
 
     def erase(self) -> None:
-        """Drop all message references and delete the files. See `BackingQueue`."""
+        """Delete the queue's files, and release its references to stored message bodies. See `BackingQueue`."""
         stored = b"".join(id for id, _ in self._index.references())
         self._index.erase()
         for start in range(0, len(stored), ID_SIZE * LOAD_MESSAGES):
@@ -607,7 +614,7 @@ class VariableQueue:
 
 
 def _queue_stats(stages: QueueStages, rates: QueueRates, next_seq: int, ram_count: int, ram_bytes: int) -> LevelStats:
-    """Return the internal state of a single-level queue."""
+    """Return the paging statistics and message rates of a queue without priority levels."""
     return LevelStats(
         0,
         stages.q1.count,

@@ -21,7 +21,7 @@ from forebay.util.qualified_names import qualify, split
 MAX_BRACKETS = 64
 """Maximum number of arrays and objects in the JSON arguments of a declaration, which bounds their nesting."""
 REDECLARE = "; declare the same, or delete it"
-"""The remedy that is appended to the error for an inequivalent declaration."""
+"""The advice appended to the error for redeclaring a queue or exchange with different settings."""
 MAX_HASHES = 8
 """Maximum number of `#` words in a binding key, which bounds the time to match it."""
 MAX_SHOWN, MAX_SHOWN_LENGTH = 10, 64
@@ -124,9 +124,9 @@ def queue_settings(queue: pb.QueueDeclaration) -> Settings:
 
 
 def effective_settings(queue: str, stated: Settings) -> Settings:
-    """Complete a queue's explicitly given settings, and return them as `QueueSpec` attributes.
+    """Return a queue's `QueueSpec` attributes: the explicit settings `stated`, plus the defaults that they imply.
 
-    The name of its dead-letter exchange is qualified with the queue's virtual host.
+    The name of the dead-letter exchange is qualified with the queue's virtual host.
     """
     settings = complete(stated)
     if "dead_letter_exchange" in settings:
@@ -164,7 +164,12 @@ def check_ordering_key(queue: pb.QueueDeclaration) -> None:
 
 
 def add_defaults(queue: pb.QueueDeclaration, *, quorum: bool, priorities: bool) -> None:
-    """Add the default queue type and priority argument to a declaration, because they can never change later."""
+    """Add the Store's default queue type and priorities to a queue declaration's arguments.
+
+    They are written into the declaration because they cannot change later. With `quorum`, a queue that states no type
+    becomes a quorum queue if its flags allow that. With `priorities`, a quorum queue without `x-max-priority` gets two
+    priorities, normal and high.
+    """
     stated = parse(queue.arguments)
     added: dict[str, Any] = {}
     if quorum and "x-queue-type" not in stated and queue.durable and not (queue.exclusive or queue.auto_delete):
@@ -189,7 +194,8 @@ def check_same_queue(new: pb.QueueDeclaration, old: pb.QueueDeclaration) -> None
 def check_fits_resource(new: pb.QueueDeclaration, spec: QueueSpec) -> None:
     """Raise `FailedPreconditionError` if a client's queue declaration conflicts with a StoreQueue.
 
-    That is so if it asks for a setting that the StoreQueue does not have.
+    That is so if it asks for a setting that the StoreQueue does not have. The queue type and the consumer timeout are
+    not compared, and a request for at-most-once dead-lettering is always satisfied.
     """
     current = {setting.attribute: getattr(spec, setting.attribute) for setting in SETTINGS}
     if spec.dead_letter_exchange is not None:

@@ -239,7 +239,7 @@ class Broker:
         return name in self._hub.router.queues
 
     def queue_names(self) -> list[str]:
-        """Return the sorted names of all queues but the Store's own."""
+        """Return the sorted names of all queues, except the internal queues that the Store itself uses."""
         return sorted(self._hub.router.queues)
 
     def queue(self, name: str) -> Queue:
@@ -247,10 +247,10 @@ class Broker:
         return self._hub.queue(name)
 
     async def resend(self, name: str, source: str, count: int) -> pb.ResendResponse:
-        """Resend up to `count` dead letters from `name`, a queue of dead letters that no target accepted.
+        """Retry up to `count` undeliverable dead letters, which are kept in the queue `name`.
 
-        Only the first `count` dead letters in the queue are examined. If `source` is not empty, only those of them that
-        came from that queue are resent.
+        A dead letter is undeliverable if no target accepted it. Only the first `count` dead letters in the queue are
+        examined. If `source` is not empty, a dead letter is resent only if it came from the queue `source`.
         """
         return await self._hub.resend(self.set_aside.by_name[name], source, count)
 

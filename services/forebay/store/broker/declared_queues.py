@@ -156,9 +156,10 @@ class DeclaredQueues:
             queue.timer.set(spec.delete_after_ms / 1000)
 
     def add_defaults(self, declaration: pb.QueueDeclaration) -> None:
-        """Add default arguments to a client's queue declaration.
+        """Add the default queue type and priorities to the arguments of a client's queue declaration.
 
-        A queue that already exists, or whose data was retained on disk, keeps its type and priority levels.
+        An existing client-declared queue keeps its type. Default priorities are not added if a StoreQueue has left data
+        under the same name, because the new queue may adopt that data.
         """
         name = declaration.name
         existing = self.by_name.get(name)

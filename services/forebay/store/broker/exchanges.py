@@ -85,7 +85,7 @@ class Exchanges:
         raise NotFoundError(f"no {arguments.describe('exchange', name)}", resource=Resource("StoreExchange", name))
 
     def is_configured(self, name: str) -> bool:
-        """Return whether an existing exchange is built in or a StoreExchange."""
+        """Return whether the existing exchange `name` is built in, or is defined by a StoreExchange resource."""
         return name in self._configured or name not in self.declared
 
     def create(self, spec: ExchangeSpec) -> None:

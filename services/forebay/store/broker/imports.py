@@ -114,7 +114,10 @@ class Imports:
             self._done.update(digests)
 
     def has_declared(self, binding: Binding) -> bool:
-        """Return whether a StoreImport has ever declared this binding."""
+        """Return whether a StoreImport has ever imported this binding.
+
+        A binding also counts if it was skipped because its imported source or destination had been deleted.
+        """
         return import_digest(*binding) in self._done
 
     @property
@@ -206,9 +209,9 @@ class Imports:
         return remaining
 
     async def _import(self, host: str, entry: Entry) -> bytes | _Pending:
-        """Declare one queue, exchange or binding of a StoreImport in a virtual host.
+        """Declare one queue, exchange or binding of a StoreImport in a virtual host, if that is still needed.
 
-        Return the digest that identifies it if that succeeded, or else the reason why it must be retried.
+        Return the digest that identifies it if nothing remains to be done, or else the reason why it must be retried.
         """
         try:
             if isinstance(entry, ImportedBinding):
@@ -247,7 +250,8 @@ class Imports:
     def _difference(self, wanted: _Object) -> _Pending | None:
         """Compare an imported definition with the existing object, by the rules for a client's redeclaration.
 
-        Raises `ServiceError`.
+        Return the problem if they differ. Return None if they are equivalent, or if no client-declared object has that
+        name. Raises `ServiceError`.
         """
         if self._running(wanted.kind, wanted.name) is None:
             return None

@@ -125,9 +125,10 @@ class RunningQueue:
         return skipped
 
     def stored(self, within: range) -> list[range]:
-        """Return the parts of `within`, a range of queue positions, whose messages have not been removed.
+        """Return the parts of `within`, a range of queue positions, whose messages are still kept on disk.
 
-        The range must already have been passed by `read` or `skip_unread`.
+        Messages that `read` has kept in memory are left out. The range must already have been passed by `read` or
+        `skip_unread`.
         """
         return self._level.shelf.stored(within)
 
@@ -142,8 +143,8 @@ class RunningQueue:
     async def shelve_first(self, positions: Sequence[int], max_bytes: int) -> tuple[dict[int, bytes], int]:
         """Read up to `max_bytes` of the messages that `skip_unread` has skipped, from the start of `positions`.
 
-        The messages stay unacknowledged, and are kept only on disk. Return their contents by queue position, and the
-        position to continue from.
+        The first message is read even if it is larger. The messages stay unacknowledged, and are kept only on disk.
+        Return their contents by queue position, and the position to continue from.
         """
         self.check()
         runs, stop = await self._level.shelf.add_first(positions, max_bytes)

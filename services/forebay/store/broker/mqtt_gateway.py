@@ -1,4 +1,7 @@
-"""What gRPC and AMQP publishers need from the MQTT server, which their layers cannot import."""
+"""The interface through which gRPC and AMQP publishers use the MQTT server.
+
+It is defined here because the code of those protocols may not import the MQTT server.
+"""
 
 from typing import Protocol
 

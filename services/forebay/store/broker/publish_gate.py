@@ -6,7 +6,11 @@ from forebay.store.broker.shared_publisher import SharedPublisher
 
 
 class PublishGate:
-    """Flow control for the publishers of one virtual host. `alarm` returns why the whole Store blocks them."""
+    """Flow control for the publishers of one virtual host.
+
+    They must wait while that virtual host is full or the whole Store is congested. The callback `alarm` returns the
+    reason why the Store blocks all publishers, or "" if it does not.
+    """
 
     __slots__ = ("_alarm", "_publisher", "_waiting", "full")
 

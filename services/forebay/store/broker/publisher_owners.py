@@ -1,4 +1,7 @@
-"""Gives each publisher name one owner at a time, since a second owner's messages would be dropped as duplicates."""
+"""Ensures that only one client at a time publishes under each publisher name.
+
+Messages are deduplicated by publisher name, so those of a second client would be dropped as duplicates.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -71,8 +74,9 @@ class PublisherOwners:
     async def hold(self, stream: NameHolder, *, acquire: bool) -> None:
         """Give a stream the sole use of its publisher name until `release`.
 
-        An earlier stream of the same publisher is ended. Raises `FailedPreconditionError` or `AbortedError` if another
-        publisher has the name.
+        An earlier stream of the same publisher is ended. Raises `FailedPreconditionError` if another publisher's stream
+        holds the name. Raises `AbortedError` if the stream has an owner ID and another owner has used the name last,
+        unless `acquire` is set.
         """
         last_owner = PUBLISHER.get(self._table, stream.name)
         if stream.owner and not acquire and last_owner not in (None, stream.owner):
@@ -111,7 +115,10 @@ class PublisherOwners:
 
 
 def _user_of(name: str) -> str:
-    """Return the prefix that `Session.publisher_name` gives to the names of a user; empty if there is none."""
+    """Return the user prefix of a publisher name, which is the part before the first "/", or "" if it has none.
+
+    `Session.publisher_name` adds this prefix.
+    """
     user, separator, _ = name.partition("/")
     return user if separator else ""
 

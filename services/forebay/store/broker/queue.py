@@ -46,9 +46,9 @@ class Queue(Protocol):
         ...
 
     def report_acknowledgements(self, consumer: Consumer) -> None:
-        """Report a consumer's acknowledgements back to it once they are durable.
+        """Tell a consumer when the acknowledgements that it has sent so far have become durable.
 
-        This is for consumers that do not get a report for each one.
+        This is for consumers that have turned off automatic reports of durable acknowledgements.
         """
         ...
 
@@ -57,7 +57,11 @@ class Queue(Protocol):
         ...
 
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
-        """Remove a consumer and requeue its unsettled deliveries. `last_seen` is as in ConsumeRequest."""
+        """Remove a consumer and requeue its unsettled deliveries.
+
+        `last_seen` is the number of the last delivery that the application saw. Later deliveries do not count toward
+        the queue's `deliveryLimit`.
+        """
         ...
 
     def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int, *, with_expiry: bool = False) -> bytes:
@@ -90,7 +94,10 @@ class Queue(Protocol):
         ...
 
     async def purge(self) -> int:
-        """Delete the messages that no consumer holds; the deletion is durable on return."""
+        """Delete the queue's messages, except those delivered to a consumer and not yet acknowledged.
+
+        The deletion is durable on return.
+        """
         ...
 
     async def truncate(self, max_bytes: int) -> None:
@@ -134,7 +141,10 @@ class Queue(Protocol):
         ...
 
     async def read_range(self, request: pb.ReadRangeRequest) -> bytes:
-        """Return a serialized `ReadRangeResponse` with the leading messages of a range, and remove nothing."""
+        """Read the first messages in the requested range of queue positions (offsets), without removing them.
+
+        The result is a serialized `ReadRangeResponse`.
+        """
         ...
 
     async def commit_positions(self, token: int, positions: Sequence[int], incarnation: str = "") -> int:
@@ -159,7 +169,7 @@ class Queue(Protocol):
     # Inspection
     @property
     def state(self) -> pb.QueueState:
-        """Whether the queue is running."""
+        """The queue's lifecycle state, such as recovering, running or crashed."""
         ...
 
     @property

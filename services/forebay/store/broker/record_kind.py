@@ -1,4 +1,7 @@
-"""A kind of record in a `Table`: its key prefix, and the codecs for its keys and values."""
+"""Defines `RecordKind`, which gives typed access to one kind of record in a key-value `Table`.
+
+Each kind has a key prefix, and codecs for its keys and values.
+"""
 
 import json
 from collections.abc import Callable, Iterator
@@ -26,7 +29,10 @@ def dump_json(value: object) -> bytes:
 
 
 def json_fields(record: Any) -> Codec[Any, bytes]:
-    """Return the codec that stores a named tuple as a JSON array. It ignores fields beyond those of the tuple."""
+    """Return a codec that stores instances of the named tuple class `record` as JSON arrays.
+
+    Decoding ignores any array elements beyond the tuple's fields.
+    """
     return Codec(dump_json, lambda value: record(*json.loads(value)[: len(record._fields)]))
 
 

@@ -37,7 +37,7 @@ from forebay.store.queueing.publishing.topology import Binding
 from forebay.util.qualified_names import split
 
 SINGLE = ""
-"""The empty key, used by a kind of record that has just one record and so needs no key."""
+"""The key to use for a `RecordKind` that stores only one record. It is the empty string."""
 
 
 # Queues
@@ -55,7 +55,7 @@ class StoredQueue(NamedTuple):
 
     @property
     def keeps_former_rules(self) -> bool:
-        """Whether the queue was declared with a release before 0.5.0."""
+        """Whether the queue was declared before release 0.5.0, and so keeps the behavior that it had then."""
         return self.own_id is None
 
 
@@ -185,7 +185,10 @@ The retention of the queues that clients have deleted is measured in this time.
 
 # Exchanges and routes
 EXCHANGE = RecordKind[str, pb.Exchange]("exchange/", NAME, Codec(pb.Exchange.SerializeToString, pb.Exchange.FromString))
-"""Records of the declared exchanges that are durable or have had a durable binding, by name."""
+"""Records of the declared exchanges that are durable or have had a durable binding, by name.
+
+Consistent-hash exchanges are stored in `HASH_EXCHANGE` instead.
+"""
 HASH_EXCHANGE = RecordKind("hash-exchange/", NAME, EXCHANGE.value)
 """Stored definitions of consistent-hash exchanges, by name.
 
@@ -267,9 +270,10 @@ def has_former_owners(value: bytes) -> bool:
 def convert_former_owners(value: bytes, *, is_imported: bool) -> list[Owner]:
     """Convert a binding's list of owners from the format of release 0.4.0 to the current format.
 
-    Release 0.4.0 also made a user an owner for merely redeclaring an imported binding. The conversion drops the names
-    of such users. If they all belong to a namespace that needs an access grant, it keeps a nameless owner for each
-    namespace. A binding that was suspended for lack of a grant therefore stays suspended after the upgrade.
+    Release 0.4.0 also made a user an owner for merely redeclaring an imported binding. The conversion therefore drops
+    all user names if the binding is imported, or if any owner is nameless or was only presumed. If those owners all
+    belong to namespaces that need an access grant, it keeps a nameless owner for each namespace. A binding that was
+    suspended for lack of a grant thus stays suspended after the upgrade.
     """
     owners = list(decode_owners(value))
     if not (is_imported or any(presumed or not user for user, *_, presumed in json.loads(value))):
@@ -280,9 +284,10 @@ def convert_former_owners(value: bytes, *, is_imported: bool) -> list[Owner]:
 
 # Publishers
 PUBLISHER = RecordKind("publisher/", NAME, TEXT)
-"""Stored records that map each publisher name to the owner ID of the last stream that used the name.
+"""Stored records that map a publisher name to the owner ID of the last stream that used the name.
 
-The owner ID identifies the publishing client. It is empty if the stream did not send one.
+The owner ID identifies the publishing client. A name gets a record when a stream first uses it with an owner ID. The
+value is empty if the last stream did not send one.
 """
 
 

@@ -1,4 +1,4 @@
-"""gRPC publish requests, and their merging into one batch. No I/O."""
+"""Represents gRPC publish requests, and merges several of them into one batch. No I/O."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -32,7 +32,7 @@ class RouteKind(Protocol[R]):
     orphaned: Wording
 
     def routes(self) -> Iterable[R]:
-        """Return the routes of this kind that clients have created."""
+        """Return the routes of this kind that clients have created. Routes without owners may be left out."""
         ...
 
     def record(self, route: R) -> bytes:
@@ -161,7 +161,7 @@ class Forwardings:
         self._topology = topology
 
     def routes(self) -> Iterable[Forwarding]:
-        """Return the routes of this kind that clients have created."""
+        """Return the dead-letter and alternate exchange routes that have recorded owners."""
         return (route for route, _ in self._exchanges.forwardings.values())
 
     def record(self, route: Forwarding) -> bytes:

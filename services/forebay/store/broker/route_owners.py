@@ -97,9 +97,9 @@ class RouteOwners:
     def repeated(self, route: Route, principal: Principal) -> None:
         """Update which users own a binding or forwarding route when a client declares it again.
 
-        If the client has no access restrictions, all owners are removed. Otherwise its user is added as an owner,
-        provided that the route already has owners and the user's permissions allow it. In both cases, a suspended route
-        is resumed.
+        If the client has no access restrictions, all owners are removed. Otherwise its user is added as an owner, but
+        only if the route already has owners and the user's permissions allow it. A suspended route is resumed if its
+        owners were removed, or if the user was accepted as an owner.
         """
         kind = self._kind(route)
         owners = self._owners(route)
@@ -160,7 +160,8 @@ class RouteOwners:
     def problems(self) -> list[Degradation]:
         """Return warnings about the bindings and forwarding routes that are suspended or orphaned.
 
-        A route is suspended if its creators have lost access, and orphaned if they have all been deleted.
+        A route is suspended if its creators have lost access, and orphaned if they have all been deleted. Bindings that
+        a Kubernetes resource also defines are left out.
         """
         return self._describe(map(self._present_state, self._reported))
 

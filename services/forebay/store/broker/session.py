@@ -67,7 +67,10 @@ class Session:
         return PermissionDeniedError(problem, reason="ACCESS_DENIED")
 
     def check_topic(self, permission: Permission, exchange: ExchangeSpec, key: str) -> None:
-        """Raise `PermissionDeniedError` unless the client may use a routing key."""
+        """Raise `PermissionDeniedError` unless the client's topic permissions allow the routing key `key`.
+
+        Only keys for topic exchanges are checked.
+        """
         if exchange.type == "topic" and not self.principal.may_use_topic(permission, exchange.name, key):
             raise self._denied(permission, f"the topic '{key:.255}' of {describe('exchange', exchange.name)}")
 
@@ -86,7 +89,10 @@ class Session:
         return spec
 
     def check_user_id(self, user_id: str | None) -> None:
-        """Raise `PermissionDeniedError` if a message claims to be from another user."""
+        """Raise `PermissionDeniedError` if a message's `user_id` names a user other than the one logged in.
+
+        A client that may impersonate other users is exempt.
+        """
         if user_id not in (None, self.principal.name) and not self.principal.may_impersonate:
             raise PermissionDeniedError(f"user_id is '{user_id}', but the login is '{self.principal.name}': omit it")
 

@@ -22,13 +22,13 @@ from forebay.util.qualified_names import qualify, split
 log = structlog.stdlib.get_logger(__name__)
 
 GROWTH, MIN_GROWTH_BYTES = 0.02, 64 << 10
-"""Change in the size of a queue of undeliverable dead letters that triggers a disk measurement.
+"""How much a queue of undeliverable dead letters must change in size before disk space is measured again.
 
-The values are a fraction, and a minimum in bytes. Measuring lets old dead letters be dropped before a flood blocks
-publishers.
+The change must reach both the fraction `GROWTH` of the previous size and `MIN_GROWTH_BYTES`. Measuring lets old dead
+letters be dropped before a flood of them blocks publishers.
 """
 OPENING_SECONDS = 10.0
-"""Maximum seconds that dead letters wait for the creation of the queue for undeliverable ones.
+"""Maximum seconds that undeliverable dead letters wait while the queue that will keep them is created.
 
 It is also the minimum interval between attempts to create that queue.
 """

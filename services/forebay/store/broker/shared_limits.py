@@ -15,9 +15,10 @@ from forebay.store.queueing.live_queue import LiveQueue, QueueListeners
 from forebay.store.queueing.queue_process import QueueProcess
 
 BURST_FACTOR = 10
-"""Factor by which a shared subscription with connected members may exceed a low message limit.
+"""Multiple of the MQTT session message limit that a shared subscription may queue during a burst.
 
-A burst is queued before any member can consume it.
+It applies while the subscription has connected members, because a burst is queued before any member can consume it. The
+factor never raises the limit above `MAX_BURST`.
 """
 MAX_BURST = 100_000
 
@@ -142,9 +143,10 @@ class SharedLimits:
         SHARE.put(self._table, name, Allowance(count, size))
 
     def admits_qos_0(self, name: str) -> bool:
-        """Return whether a shared subscription's queue accepts a QoS 0 message, and count a drop if not.
+        """Return whether a shared subscription's queue accepts a QoS 0 message.
 
-        A member must be connected, and the queue less than half full.
+        A member must be connected, and the queue less than half full. A refusal is counted as a drop, unless the queue
+        does not exist.
         """
         if name not in self._queues.by_name:
             return False

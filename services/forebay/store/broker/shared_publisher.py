@@ -41,7 +41,7 @@ class Sender(Protocol):
     def confirm(self, count: int, refusal: str | None) -> None:
         """Receive the result for this sender's next `count` published messages.
 
-        `refusal` is the reason why they were refused, or None if every target queue has stored them.
+        `refusal` is the reason why they were refused, or None if they were not refused.
         """
         ...
 
@@ -64,7 +64,7 @@ class OnConfirm:
         self._done = done
 
     def confirm(self, count: int, refusal: str | None) -> None:
-        """Pass the message's outcome to the callback: None if it was stored, or else why it was refused."""
+        """Pass the message's outcome to the callback: the reason why it was refused, or None if it was not."""
         self._done(refusal)
 
 
@@ -98,7 +98,10 @@ class SharedPublisher:
         self._pending_bytes = 0
         self._origins: list[Origin] = []
         self._requests: dict[Hashable, Request] = {}
-        """The gRPC requests that wait to be merged into a batch, by the `order` given to `publish_request`."""
+        """The gRPC publish requests that wait to be merged into one batch.
+
+        The key is the `order` argument of `publish_request`. Requests with the same key must not share a batch.
+        """
         self._unconfirmed: dict[Sender | None, deque[_Share]] = defaultdict(deque)
         """FIFOs of the published messages whose confirms have not been reported to their senders yet.
 
@@ -116,7 +119,10 @@ class SharedPublisher:
 
     @property
     def congested(self) -> bool:
-        """Whether senders must wait, because of an alarm, a pause, or too much that is unconfirmed."""
+        """Whether publishers must wait before they send more messages.
+
+        The causes are a memory or disk alarm, a pause in reading from publishers, or too many unconfirmed bytes.
+        """
         return bool(self._hub.blocked) or self._intake.exhausted
 
     def wait(self, resume: Callable[[], None]) -> None:
@@ -322,7 +328,8 @@ class SharedPublisher:
     def _report(self) -> None:
         """Tell each sender, in publish order, whether its finished messages were stored or refused.
 
-        A sender may publish again from within its `confirm` callback.
+        Nothing is reported while too few replicas are in sync. A sender may publish again from within its `confirm`
+        callback.
         """
         if self._reporting or not self._session.may_confirm:
             return

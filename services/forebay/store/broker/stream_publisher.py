@@ -44,7 +44,10 @@ class StreamPublisher:
     """The `PublisherSession` of one gRPC stream, which publishes through the `SharedPublisher`."""
 
     def __init__(self, shared: SharedPublisher, session: HubPublisher) -> None:
-        """Create the publisher. `session.wake` is called when `take` has outcomes or `unconfirmed_bytes` decreases."""
+        """Create the publisher for one gRPC stream.
+
+        It calls `session.wake` when `take` has new confirms to return, or when `unconfirmed_bytes` decreases.
+        """
         self.unconfirmed_bytes = 0
         self._shared = shared
         self._session = session
@@ -67,9 +70,11 @@ class StreamPublisher:
         self._name = name
 
     def keep_key_order(self, held_keys: Sequence[int]) -> None:
-        """Once a message is refused, refuse later ones with the same ordering key, to keep their order.
+        """Turn on ordering by key: after a message is refused, later ones with its ordering key are refused too.
 
-        See `PublishRequest.keep_key_order` and `held_keys`.
+        This keeps them from overtaking the refused message. For a stream that continues a broken one, `held_keys`
+        identifies the keys that are already blocked in this way. See `PublishRequest.keep_key_order` and
+        `PublishRequest.held_keys`.
         """
         if not self._name:
             raise invalid_field("keep_key_order", "is set without a publisher: set a name, which may be random")

@@ -43,7 +43,7 @@ class Receiver(Protocol):
         ...
 
     def cancelled(self, subscription: "Subscription", error: ServiceError) -> None:
-        """Handle a subscription that its queue has cancelled. The queue has requeued the unsettled deliveries."""
+        """Handle a subscription that has ended with `error`, because its queue cancelled it or a delivery failed."""
         ...
 
 
@@ -83,7 +83,7 @@ class Subscription:
         self.wake()
 
     async def get(self) -> bool:
-        """Deliver the first message, and return whether there was one."""
+        """Pass the queue's first message to the receiver, as for `basic.get`. Return whether there was one."""
         delivered = self.consumer.outstanding.next
         await self.queue.deliver_one(self.consumer)
         self._send()

@@ -63,7 +63,10 @@ class Table:
             self._work.set()
 
     def put_later(self, key: str, serialize: Callable[[], bytes]) -> None:
-        """Like `put`, for a value that changes often. It is computed when the next write starts."""
+        """Set the record `key` to a value that `serialize` computes when the table's next write starts.
+
+        Use it instead of `put` for a value that changes often.
+        """
         self._deferred[key] = serialize
         self._dirty[key] = None
         self._work.set()

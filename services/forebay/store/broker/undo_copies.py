@@ -40,7 +40,10 @@ class UndoCopies:
 
     def __init__(self, hub: QueueHub, table: Table, report: DetachedDataReport, clock: Clock) -> None:
         self.by_id: OrderedDict[str, UndoCopy] = OrderedDict()
-        """The retained copies of deleted queues, by the ID of their data, oldest first."""
+        """The retained copies of deleted queues, by the ID of their data, oldest first.
+
+        A copy that could not be erased moves to the end.
+        """
         self.messages = 0
         self.size_bytes = 0
         self._by_host: dict[str, OrderedDict[str, None]] = {}
@@ -112,8 +115,8 @@ class UndoCopies:
     async def enforce_limit(self) -> None:
         """Erase the retained data of deleted queues until at most `MAX_LEVELS` priority levels are kept.
 
-        The virtual host that has the most loses its oldest data first. A flood of deletions in one virtual host thus
-        displaces only that host's data.
+        The virtual host that has the most loses its oldest data first, so a flood of deletions in one virtual host
+        cannot displace the data of hosts that keep less. The method stops early if an erasure fails.
         """
         while self._levels.total() > MAX_LEVELS:
             host = max(self._levels, key=self._levels.__getitem__)
@@ -174,9 +177,9 @@ class UndoCopies:
         return True
 
     def save(self) -> None:
-        """Save how long the Store has run in total.
+        """Save how long the Store has run in total, if it retains the data of any deleted queue.
 
-        The data of deleted queues is retained for a period that is measured in this running time.
+        The retention period of that data is measured in this running time.
         """
         if self.by_id:
             records.UNDO_UPTIME.put(self._table, records.SINGLE, self._uptime)

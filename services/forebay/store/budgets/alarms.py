@@ -65,9 +65,9 @@ class PressureAlarms:
         self._evaluate()
 
     def check_process(self, problem: str) -> None:
-        """Raise the memory alarm because the process uses too much memory, as `problem` describes.
+        """Raise the memory alarm because the process uses too much memory, as the text `problem` describes.
 
-        An empty `problem` withdraws that cause.
+        An empty `problem` means that the process's memory use is no longer a reason for the alarm.
         """
         if problem != self._process_problem:
             self._process_problem = problem

@@ -13,7 +13,8 @@ crosses these thresholds, given as multiples of the budget:
 BUDGET_SHARE = 0.65
 """Size of the memory budget, as a fraction of the memory that the workload may use.
 
-The budget is for state that cannot be paged out, such as queues and connections.
+The budget is for state that cannot be paged out, such as queues and connections. A very small Store gets a smaller
+fraction, to leave it enough working memory.
 """
 HIGH_WHEN_FULL = 0.8
 """Fraction of the workload's memory at which memory pressure begins, while the memory budget is used up.
@@ -34,10 +35,13 @@ CONNECTIONS_SHARE = 0.155
 It equals about a tenth of the memory that the workload may use.
 """
 CEILING = 1.08
-"""The hard limit on a Store's memory for queues, connections and other state, as a multiple of its budget.
+"""Memory use at which a Store stops granting guaranteed minimums, as a multiple of its memory budget.
 
-Some state, such as connections, has a guaranteed minimum that is granted even when the budget is full. Above this limit
-it is refused too, to avoid the memory alarm.
+Some kinds of state, such as connections, are guaranteed a minimum amount of memory even when the budget is full. That
+guarantee ends at this limit, to avoid raising the memory alarm.
+
+Two amounts can still be used above the limit: each user's small allowance (`ALLOWANCE_SHARE`), and the unused memory
+that is reserved for a virtual host.
 """
 ALLOWANCE_SHARE = 0.01
 """Fraction of the memory budget that users may still use for each kind of state when the budget is full.
@@ -54,10 +58,12 @@ The limit of the message cache is one example; see `MemoryShares.within`.
 OVERDRAFT_SHARE = 0.1
 """Fraction of the memory budget by which the undelivered messages of MQTT sessions may exceed that budget.
 
-They may do so only to the extent that state other than MQTT uses the budget.
+They may do so only to the extent that state other than MQTT uses the budget. If the settings allow such messages to be
+dropped, they may also borrow the unused memory that is reserved for virtual hosts.
 """
 MQTT_SHARE = 0.2
-"""Fraction of the memory budget up to which MQTT state is safe from having undelivered messages dropped.
+"""Fraction of the memory budget that MQTT state may use before its messages are dropped to free memory.
 
-This holds however much of the budget the rest of the Store uses.
+The messages at risk are the undelivered ones of MQTT sessions. This share is guaranteed, however much of the budget the
+rest of the Store uses.
 """

@@ -10,11 +10,14 @@ from typing import TypeVar
 from forebay.runtime.transfer_budget import TransferBudget
 
 SMALL_BYTES = 64 << 10
-"""Request size in bytes below which no memory is reserved, because the request fits in gRPC's receive window."""
+"""Size in bytes below which a publish request counts as small, because it fits in gRPC's receive window.
+
+After a small request, a stream reads its next one without reserving memory, unless the budget is used up.
+"""
 FIRST_REQUEST_BYTES = 16 << 20
 """Bytes to reserve for the first request of a Publish stream, whose size is not known in advance.
 
-If the maximum message size is smaller, that size is reserved instead.
+More is reserved if recent requests were larger, but never more than the maximum message size.
 """
 USUAL_LARGE_BYTES = 1 << 20
 """Assumed size in bytes of a large publish request that is still being received.
@@ -29,7 +32,7 @@ arrived recently. When more than `OPENING_WAITERS` new streams wait for memory, 
 proportion to their number.
 """
 ENDING_SECONDS = 0.01
-"""Seconds to wait for aborted streams to stop receiving."""
+"""Seconds to wait after aborting Publish streams for lack of memory, so that they stop receiving data."""
 DECAY = 0.99
 """Decay factor for the estimate of how large recent Publish requests have been.
 
@@ -42,8 +45,8 @@ T = TypeVar("T")
 class Intake:
     """The memory budget, in bytes, for published messages that are being received or are unconfirmed.
 
-    When the Store reads from a stream, gRPC receives a whole request, whose size is not known in advance. So before it
-    reads, a stream reserves as much memory as its previous request took.
+    When the Store reads from a stream, gRPC receives a whole request, whose size is not known in advance. So if a
+    stream's previous request was large, the stream reserves that much memory before it reads again.
 
     A new stream has no previous request, and reserves the size of a large message. These reservations come from a
     second budget, so that idle new streams do not delay the established ones. Most first requests turn out to be small,
@@ -182,7 +185,7 @@ class Intake:
         return available
 
     async def reserve(self, reader: Hashable, size: int) -> None:
-        """Wait until any of the memory budget is left, and reserve `size` bytes for receiving a publish request.
+        """Wait until the memory budget is not used up, then reserve `size` bytes to receive a publish request.
 
         `end_read` frees the reservation of `reader`.
         """
@@ -224,7 +227,11 @@ class Intake:
             self.pin(-size)
 
     def park(self, stream: Hashable, size: int, end: Callable[[], None]) -> None:
-        """Charge the budget for a received request that has to wait, as during an alarm. `end` aborts its stream."""
+        """Charge `size` bytes to the memory budget for a publish request that was received but has to wait.
+
+        A request waits during an alarm, for example. If it is large, `end` may be called to abort its stream when
+        memory runs short. `unpark` undoes the charge.
+        """
         self.pin(size)
         if size >= SMALL_BYTES:
             self._parked[stream] = end

@@ -19,7 +19,10 @@ from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import RESERVED_SHARE, Quota, Reserves, Tenants
 
 ALLOWANCE_BYTES = 64 << 10
-"""Minimum bytes that each user may hold of each kind of state, such as queues or connections; see `ALLOWANCE_SHARE`."""
+"""Lower bound on the bytes that each user may still use per kind of state when the memory budget is full.
+
+Queues and connections are examples of such kinds. See `ALLOWANCE_SHARE`.
+"""
 OWNER_BYTES = 250
 """Bytes of overhead for tracking the memory use of one login."""
 
@@ -188,10 +191,10 @@ class MemoryQuota(Quota):
         return self._memory.reserves(self.weight())
 
     def capacity(self, host: str, reserves: Reserves) -> int:
-        """Estimate the total number of items, such as connections, that a virtual host could have now.
+        """Estimate the total number of items, such as connections, that a virtual host could have within the budget.
 
         The estimate is cautious. It assumes a login that uses so much memory that it must leave a margin free for
-        others.
+        others. Any limit that is configured for the virtual host is ignored.
         """
         held = max(self.costs[host], self.margin)
         return self.counts[host] + self._available(host, held, held, reserves) // self.item_cost
@@ -260,10 +263,10 @@ class MemoryQuota(Quota):
         return max(ALLOWANCE_BYTES, int(self.budget() * ALLOWANCE_SHARE / max(1, self._memory.tenants.users)))
 
     def _room_for_smaller_state(self, held: int) -> float:
-        """Return the bytes that a user of `held` bytes must leave free for state that loses data under pressure.
+        """Return the bytes that a user who already uses `held` bytes must leave free for droppable data.
 
-        An example is undelivered MQTT messages. After some were dropped, they need free room before they may grow
-        again. Only state that takes less memory than the user is given such room.
+        Such data, for example undelivered MQTT messages, is dropped when the memory budget runs out. It then needs free
+        memory before it may grow again. Room is left only for kinds of data that use less memory than this user does.
         """
         sizes = (kind.total_cost * kind.weight() / self.weight() for kind in self._memory.kinds if kind.is_trimmed)
         return sum(2 * HYSTERESIS * size for size in sizes if size < held)

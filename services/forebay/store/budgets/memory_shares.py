@@ -19,9 +19,9 @@ from forebay.runtime.memory import HIGH, headroom
 from forebay.store.budgets.fractions import BUDGET_SHARE, FLOOR_SHARE, MARGIN_SHARE
 
 MESSAGE_COPIES = 12
-"""Bytes of memory that the workload needs for each byte of the largest message.
+"""Ratio of the memory that the Store's workload may use to the largest message size that fits in it.
 
-A message is copied when it is received, stored, replicated and sent.
+A message needs a multiple of its size, because it is copied when it is received, stored, replicated and sent.
 """
 STREAM_BYTES = 37 << 10
 """Bytes that a gRPC stream costs in the memory budget, without its connection."""
@@ -39,7 +39,7 @@ WORKING_BYTES, MQTT_WORKING_BYTES = 9 << 20, 48 << 20
 """Minimum bytes between a full memory budget and the point where memory pressure begins.
 
 This gap is the process's working memory. A budget that is full of MQTT state needs the larger gap, to store and recover
-that state's records.
+that state's records. A very small Store gets less than that larger gap.
 """
 
 
@@ -66,7 +66,7 @@ class MemoryShares:
     """Bytes for messages that are being read from disk, sent or dead-lettered."""
     largest_message: int
     check_after: int
-    """The Store measures its memory use again each time that it has grown by this many bytes."""
+    """Growth in the queues' memory use, in bytes, after which the Store checks its memory again."""
     budget: int
     """Bytes for all state that cannot be paged out; see `MemoryBudget`."""
     mqtt_weight: float

@@ -1,4 +1,4 @@
-"""What each virtual host uses of the Store's shared budgets, and how much more it may take. No I/O."""
+"""Tracks each virtual host's use of the Store's shared resources, and how much more it may use. No I/O."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -131,7 +131,10 @@ class Quota:
         return f"virtual host {host!r} has reached its limit of {allowed}: {remedy}"
 
     def reserve_problem(self, host: str, cost: int, reserves: "Reserves") -> str:
-        """Return why `cost` would use up capacity reserved for other virtual hosts; empty if it would not."""
+        """Return why a virtual host has no room for `cost` in a budget that it shares with others, or "" if it has.
+
+        The result is always empty if no other virtual host has a reserve in the budget.
+        """
         if not reserves.is_shared_by(host) or cost <= reserves.room(host):
             return ""
         cause = "the rest of the Store's capacity is used by or reserved for others"
@@ -160,7 +163,8 @@ class Reserves:
     def room(self, host: str) -> int:
         """Return how much of the budget a virtual host may still use.
 
-        That is its own unused reserve, plus the free part that no virtual host has reserved.
+        That is its own unused reserve, plus the free part that no virtual host has reserved. It never exceeds the free
+        part of the budget.
         """
         return min(self._free, self.unused(host) + max(0, self._free - self.total_unused))
 

@@ -9,7 +9,10 @@ from forebay.runtime.flag import Flag
 from forebay.store.grpc.sessions import ConsumerSession
 
 RETRY_SECONDS = 0.1
-"""Seconds that a client should wait to reconnect after a shutdown. A mirror takes over at once, so it is short."""
+"""Seconds that a client should wait before it reconnects after the Store's pod shuts down.
+
+The wait is short, because a mirror pod takes over at once.
+"""
 
 
 class ConsumeStream:

@@ -26,13 +26,16 @@ AUTO_PREFETCH = 100
 """The default prefetch of a consumer that does not manage credit."""
 AUTO_CREDIT = 1 << 62
 EARLY_BYTES = 8 << 10
-"""Maximum bytes of deliveries in a Consume stream's send buffer for small batches.
+"""Size limit in bytes of the buffer in which a Consume stream collects small batches of deliveries to send.
 
 That buffer is not charged to the memory budget.
 """
 NO_CREDIT = "the consumer has no credit, so it gets nothing: set start.auto_credit, or grant credit in a request"
 NO_CREDIT_SECONDS = 10.0
-"""Time after which a consumer that has never had credit is logged."""
+"""Seconds after which a warning is logged about a consumer that has not had any delivery credit yet.
+
+No warning is logged for a worker that names jobs in its start request.
+"""
 
 log = ThrottledLog("consumer has no credit", time.monotonic)
 
@@ -54,8 +57,9 @@ class StreamConsumer:
     ) -> None:
         """Attach a new consumer to the queue. Raises like `Queue.attach`.
 
-        Each batch of deliveries is charged to the memory `budget` until it has been sent. `connection` is the client's
-        network address. `peer` is its display name, which may come from a certificate that several pods share.
+        A batch of deliveries is charged to the memory `budget` until it has been sent, unless it goes to the small send
+        buffer. `connection` is the client's network address. `peer` is its display name, which may come from a
+        certificate that several pods share.
         """
         self._budget = budget
         self._queue = queue
@@ -201,7 +205,10 @@ class StreamConsumer:
         return range(item.first, item.first + item.count), item.disposition, item.delay_ms, item.already_counted
 
     def take(self) -> bytes | None:
-        """Return the next serialized response: deliveries, durable settlements, or a change of `active`."""
+        """Return the next serialized response for the client, or None if there is nothing to send.
+
+        A response holds deliveries or status updates, such as acknowledgements that have become durable, or both.
+        """
         consumer = self._consumer
         if self._must_ask and not (consumer.batch or self._early):
             self._ask()

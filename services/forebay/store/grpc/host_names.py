@@ -1,7 +1,7 @@
 """Adds the caller's virtual host to the queue and exchange names in gRPC requests.
 
 This applies to calls that choose a virtual host, so that handlers see only fully qualified names. The virtual host is
-removed again from the names in responses.
+removed again from the names in responses, except in delivered messages or if the call asks for qualified names.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -66,7 +66,7 @@ def _write(host: str, serialize: Callable[[Any], bytes], response: Any) -> bytes
 def qualify_batch(host: str, batch: PublishBatch) -> PublishBatch:
     """Add the virtual host `host` to the queue and exchange names in a publish batch.
 
-    This adds no parsing work: it parses only the messages that the Store would parse in any case. Raises `DecodeError`.
+    Of the batch's `messages`, it parses only those that the Store would parse in any case. Raises `DecodeError`.
     """
     if batch.migration is not None:
         migration = pb.Migration.FromString(batch.migration.SerializeToString())

@@ -24,9 +24,9 @@ from forebay.util.qualified_names import qualify, split
 _NO_PROPERTIES = Properties().encode()
 _BODY = pb.Message.BODY_FIELD_NUMBER
 _DURABLE = tag(pb.Message.TRANSIENT_FIELD_NUMBER, VARINT) + b"\0"
-"""Serialized `transient=false` field, appended to each migrated message.
+"""Serialized `transient=false` field, which is appended to each migrated message to make it persistent.
 
-The other broker deletes its copy after the confirm, so a restart must not lose this one.
+The source broker deletes its copy once the message is confirmed, so the Store's copy must survive a restart.
 """
 _DEATH_HEADER = DEATH_HEADER.encode()
 
@@ -100,7 +100,8 @@ def _attributes(priority: int, ttl_ms: int | None) -> pb.Message:
 def _with_history(route: bytes, properties: Properties, virtual_host: str, target_of: DeadLetterTarget) -> bytes:
     """Serialize a migrated message's fields, converting its `x-death` and `CC` headers to native ones.
 
-    If the message is dead-lettered later, its history then continues from the other broker's.
+    If the message is dead-lettered later, its history then continues from the other broker's. The history is not
+    converted if an application seems to have republished the message; see `_was_republished`.
     """
     headers = properties.headers()
     deaths = read_deaths(headers, virtual_host)
@@ -116,9 +117,10 @@ def _with_history(route: bytes, properties: Properties, virtual_host: str, targe
 
 
 def _was_republished(message: pb.Message, last: pb.Death, target_of: DeadLetterTarget) -> bool:
-    """Return whether an application republished a message together with its old dead-letter history.
+    """Return whether an application seems to have republished a message together with its old dead-letter history.
 
-    Such a history could be mistaken for a dead-letter cycle, which would drop the message.
+    Such a history could be mistaken for a dead-letter cycle, which would drop the message. The result is always False
+    if the message was last dead-lettered because a consumer rejected it.
     """
     exchange, key = target_of(last.queue)
     came_from_there = exchange in (None, message.exchange) and key in (None, message.address)

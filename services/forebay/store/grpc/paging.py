@@ -20,14 +20,17 @@ _FOREIGN = "is not from this listing: pass the next_page_token of the previous p
 
 
 class PageRequest(Protocol):
-    """The request of any listing."""
+    """The paging fields that gRPC list requests have in common."""
 
     page_size: int
     page_token: str
 
 
 class Page(NamedTuple, Generic[M]):
-    """One page of a listing: its entries, and the token and offset of the next page."""
+    """One page of a listing: its entries, and the token and offset of the next page.
+
+    The offset is 0 on the last page, and on a page that was requested by token.
+    """
 
     entries: list[M]
     next_token: str = ""

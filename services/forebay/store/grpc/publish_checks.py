@@ -198,8 +198,9 @@ class CheckedBatches:
     def _check_properties(self, message: pb.Message) -> bool:
         """Validate a message's `amqp_properties`, and reconcile them with its protobuf fields.
 
-        Raise an error if they are malformed or too large, which would break an AMQP consumer's connection. Do so too if
-        their `user_id` claims to be another user. Return whether the message was changed.
+        Raise an error if they are malformed or too large, which would break an AMQP consumer's connection. Also raise
+        an error if their `user_id` names another user, unless the caller may impersonate others. Return whether the
+        message was changed.
         """
         start = message.amqp_properties[:20]
         limit = FRAME_MAX - CONTENT.size

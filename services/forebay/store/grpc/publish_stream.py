@@ -14,7 +14,10 @@ from forebay.store.grpc.sessions import PublisherSession
 from forebay.store.queueing.publishing.messages import PublishBatch
 
 RETRY_SECONDS = 0.1
-"""Seconds that a client should wait to retry after a shutdown. A mirror takes over at once, so it is short."""
+"""Seconds that a publisher should wait before it retries after the Store's pod shuts down.
+
+The wait is short, because a mirror pod takes over at once.
+"""
 SHED_RETRY_SECONDS = 1.0
 MAX_UNCONFIRMED = 65_536
 """Number of messages awaiting their confirm at which the stream stops reading."""
@@ -47,7 +50,7 @@ class PublishStream:
         """Flag that is set when there is a response to send or the request reader has finished."""
         self._has_capacity = Flag()
         self._submitted = 0
-        """Number of messages passed to the session."""
+        """Number of messages that this stream has passed to its `PublisherSession` for publishing."""
         self._written = 0
         """Number of published messages whose confirm or refusal has been sent to the client."""
         self._has_owner = False

@@ -123,7 +123,10 @@ class StoreServicer(GeneratedServicer):
     async def Send(  # type: ignore[override]  # see `add_to_server`
         self, requests: AsyncIterator[PublishBatch], context: Context
     ) -> pb.SendResponse:
-        """Publish one request. It arrives as a stream, so that it is received only when the memory budget allows."""
+        """Serve a Send call, which publishes the messages of one request.
+
+        The request is handled as a stream, so that reading it can wait until the memory budget allows it.
+        """
         broker = self._broker()
         if self._ending.is_set():
             raise shutdown_error()

@@ -81,9 +81,10 @@ class ConsumerSession(Protocol):
         ...
 
     def take(self) -> bytes | None:
-        """Return the next serialized response: deliveries, durable settlements, or a change of `active`.
+        """Return the next serialized response for the client, or None if there is nothing to send.
 
-        Call it only after sending the previous response, so that at most one batch is buffered.
+        A response carries deliveries, reports of durable acknowledgements, or a change in whether this consumer is the
+        active one. Call it only after sending the previous response, so that at most one batch is buffered.
         """
         ...
 
@@ -122,9 +123,12 @@ class MqttSessions(Protocol):
         ...
 
     async def delete_retained(self, session: Session, request: pb.DeleteRetainedRequest) -> int:
-        """Delete the matching messages that the caller may read, and return their number."""
+        """Delete the retained MQTT messages that match the request's topic filter, and return their number.
+
+        Messages that the caller may not read are kept.
+        """
         ...
 
     async def load_state(self, session: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
-        """Load the sessions or messages of another broker, durably."""
+        """Import MQTT sessions or messages that were exported from another broker, and store them durably."""
         ...

@@ -23,11 +23,11 @@ class Client(Protocol):
     listener: str
     """The name of the connection's listener in `spec.listeners`."""
     peer: str
-    """The client's own network address, also if a mirror relays it."""
+    """The client's network address, even if a mirror pod relays the connection to this pod."""
     client_id: str
     """The ID that identifies the client in events. The protocol sets it."""
     has_certificate: bool
-    """Whether the client presented a TLS certificate that names a user.
+    """Whether the client presented a TLS certificate that may be used to log in as a user or a device.
 
     It decides whether to offer a login by certificate. Some clients ignore their password once that is offered.
     """
@@ -48,7 +48,10 @@ class Client(Protocol):
         ...
 
     def opened(self, virtual_host: str) -> None:
-        """Complete the handshake. Raises `ServiceError` if the host is unknown or forbidden, or a limit is reached."""
+        """Report that the client has completed its handshake, and count it as connected to `virtual_host`.
+
+        Raises `ServiceError` if the virtual host is unknown or forbidden, or a limit is reached.
+        """
         ...
 
     @property
@@ -71,7 +74,10 @@ class Client(Protocol):
         ...
 
     def add_consumers(self, change: int) -> None:
-        """Count new AMQP consumers, or ended ones with a negative number. Raises `ResourceExhaustedError`."""
+        """Add `change` to the connection's number of AMQP consumers; it is negative if consumers were removed.
+
+        Raises `ResourceExhaustedError`.
+        """
         ...
 
     def refused(self, reason: str, problem: str) -> None:
@@ -111,7 +117,10 @@ class ClientProtocol(asyncio.Protocol, ABC):
 
     @abstractmethod
     def end(self, error: ServiceError) -> None:
-        """Close the connection at once, first sending `error` to the client if that is possible."""
+        """Stop serving the client and close the connection, first sending `error` to the client if that is possible.
+
+        The protocol's closing handshake may keep the socket open for a short time.
+        """
 
     @abstractmethod
     def describe(self, status: pb.ConnectionStatus) -> None:

@@ -61,12 +61,16 @@ IDLE_SECONDS = 10.0
 FAILURE_SECONDS = 0.25
 """Delay before a failed login is answered."""
 MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
-"""Bounds on concurrent handshakes, and the age in seconds at which one may be evicted for a new one.
+"""Lower and upper bounds of the limit on concurrent handshakes, and the eviction age of a handshake.
 
-Eviction happens only at the limit, and picks one of the newest handshakes.
+At the limit, one of the newest handshakes may be aborted to make room for a new connection, if it has lasted at least
+`EVICT_SECONDS`.
 """
 PLAIN_BYTES = 20 << 10
-"""Bytes that a connection costs in the memory budget, including its first channels."""
+"""Bytes that a connection costs in the memory budget, including its first channels.
+
+gRPC connections and logged-in MQTT connections have their own costs.
+"""
 MQTT_BYTES = 6 << 10
 """Bytes that an MQTT connection costs in the memory budget, without its session."""
 TLS_BYTES = 28 << 10
@@ -78,9 +82,15 @@ Each handshake needs `HANDSHAKE_BYTES` of the free memory budget. Even if less i
 `HANDSHAKE_SHARE` of the budget.
 """
 OPEN_FILES, HANDSHAKE_FILES = 0.6, 0.1
-"""Fractions of the file descriptor limit for open connections and for handshakes. The rest remain for gRPC."""
+"""Fractions of the file descriptor limit for open connections and for handshakes. The rest remain for gRPC.
+
+If the limit is high, open connections get a larger fraction; see `MAX_SPARED_FILES`.
+"""
 MAX_SPARED_FILES = 4000
-"""Upper bound on the file descriptors that are kept back from open connections, for gRPC and handshakes."""
+"""Maximum number of file descriptors that are reserved for gRPC and for connections in their handshake.
+
+Open connections may use the rest of the limit.
+"""
 MANAGEMENT = "management"
 SPARE_REQUESTS = 16
 """Number of management requests that are served beyond all limits, so that a full Store can be repaired."""
@@ -127,7 +137,10 @@ class Connection(asyncio.Protocol):
         self.virtual_host = self.client_id = ""
         self.tls: ListenerTls | None = None
         self.task: asyncio.Task[None] | None = None
-        """The task that prepares the socket, until there is a transport."""
+        """The task that sets up this connection's socket.
+
+        Aborting the connection cancels it if there is no transport yet.
+        """
         self.protocol: ClientProtocol
         self.transport: asyncio.Transport | None = None
         self.relayed_by: Relaying | None = None
@@ -136,7 +149,8 @@ class Connection(asyncio.Protocol):
         self._fleet: tuple[bytes, str] | None = None
         """The CA and the common name of the client's certificate, if it identifies a device; otherwise None.
 
-        Devices are clients that have their own credentials but log in as one shared user.
+        It is reset to None when the client logs in with that certificate. Devices are clients that have their own
+        credentials but log in as one shared user.
         """
         self._device = ""
         self._device_entry = NO_ENTRY
@@ -146,7 +160,10 @@ class Connection(asyncio.Protocol):
         """
         self._certificate: PeerCertificate | None = None
         self._password: PasswordHash | None = None
-        """The hash of the password with which the client has logged in."""
+        """The hash of the user's password with which the client has logged in.
+
+        It is None for other logins, including those with a device's password.
+        """
         self._checked_users: object = None
         """The version of the user configuration against which this connection's login was last checked."""
         self._channels = self._consumers = 0
@@ -275,7 +292,10 @@ class Connection(asyncio.Protocol):
             self._channels = count
 
     def add_consumers(self, change: int) -> None:
-        """Count new AMQP consumers, or ended ones with a negative number. See `Client`."""
+        """Add `change` to the connection's number of AMQP consumers, and update its charge in the memory budget.
+
+        `change` is negative if consumers were removed. See `Client`.
+        """
         if change:
             self._owner.usage.resize(self, self.memory_bytes(self._channels, self._consumers + change))
             self._consumers += change
@@ -348,7 +368,11 @@ class Connection(asyncio.Protocol):
             self.task.cancel()
 
     def tick(self, now: float) -> None:
-        """Enforce the deadline and revocations, and run the protocol's timers."""
+        """Run the connection's periodic checks, and the timers of its protocol handler.
+
+        The connection is aborted if its deadline for the handshake or for closing has passed. It is closed if its
+        access has been revoked.
+        """
         if now > self.deadline:
             if self in self._owner.pending:
                 self.refused("HANDSHAKE_TIMEOUT", f"the handshake took more than {HANDSHAKE_SECONDS:g} s")
@@ -418,7 +442,11 @@ class Connections:
         self.pending: dict[Connection, None] = {}
         """Connections in their handshake, oldest first."""
         self.grpc: dict[Connection, None] = {}
-        """gRPC connections, whose memory and sockets the gRPC server accounts for."""
+        """The open gRPC connections.
+
+        Those of logged-in users count against the limits of their user and virtual host. Their memory is charged
+        separately, as that of the gRPC server.
+        """
         self.idle: dict[Connection, float] = {}
         """The gRPC connections without a call in progress, each with the monotonic time since which it is idle.
 
@@ -444,7 +472,7 @@ class Connections:
         A few are admitted this way, so that an administrator can still repair a Store that is at its limit.
         """
         self._open: dict[Connection, int] = {}
-        """The open connections, each with the number of file descriptors that it uses."""
+        """The open connections except those of gRPC, each with the number of file descriptors that it uses."""
         self._files = 0
         self._opened: Counter[str] = Counter()
 
@@ -525,8 +553,8 @@ class Connections:
     def _charge(self, connection: Connection, host: str, size: int) -> None:
         """Count a connection of `size` bytes against the limits of its virtual host and user.
 
-        If it does not fit, first stop counting the idle gRPC connections, because their sockets may have closed
-        already.
+        If a user's connection does not fit, first stop counting the idle gRPC connections, because their sockets may
+        have closed already.
         """
         owner, user = connection.owner_in(host), connection.user
         if user and self.idle and not self.usage.has_room(owner, user, size):
@@ -543,7 +571,7 @@ class Connections:
         self._files -= self._open.pop(connection, 0)
 
     def tick(self) -> None:
-        """Enforce every connection's deadlines, and run its timers.
+        """Enforce the deadlines and run the timers of all connections except those of gRPC.
 
         An error in one connection aborts only that connection.
         """
@@ -571,6 +599,7 @@ class Connections:
         """Return the connections that a caller may see, oldest first.
 
         These are the connections of the caller's own user, and those in the virtual hosts that the caller may monitor.
+        Connections to the management API are never listed.
         """
         self.forget_idle()
         clients = (conn for conn in self._open if conn.user and conn.transport and conn.listener != MANAGEMENT)

@@ -7,7 +7,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 MAX_EVENTS = 1000
 MAX_FAILED_LOGINS_PER_HOST = 100
-"""Maximum number of failed-login events kept per host, so that one client cannot displace those of others."""
+"""Maximum number of failed-login events kept per client IP address, so that one client cannot displace the rest."""
 MAX_MESSAGE_LENGTH = 600
 
 

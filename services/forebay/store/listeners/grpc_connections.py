@@ -75,9 +75,10 @@ class GrpcConnection(Connection):
         return status
 
     def end(self, error: ServiceError) -> None:
-        """End the connection's gRPC calls with an error, and forget the connection.
+        """End the connection's gRPC streams with an error, and forget the connection.
 
-        The socket stays open, because it may belong to a mirror that forwards calls.
+        Unary calls in progress are not interrupted. The socket stays open, because it may belong to a mirror that
+        forwards calls.
         """
         for call in self.calls:
             call.end(error)

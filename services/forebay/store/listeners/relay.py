@@ -29,7 +29,7 @@ The fields are the listener name, the client's host, the mirror's run ID and the
 one start of the mirror; see `run_of`. Release 0.3.0 treats it as padding.
 """
 OFFER = struct.Struct(f"!H{KEY_BYTES}s")
-"""Binary layout of what a pod tells the mirrors so that they can relay clients to it: its relay port and key."""
+"""Binary layout of a pod's relay port and key, which mirror pods need to relay client connections to it."""
 ACCEPTED = b"\x01"
 CONNECT_SECONDS = 3.0
 MAX_SLEEP_MS = 65_535 * 1500
@@ -40,9 +40,10 @@ It is 1.5 times the maximum keep-alive interval.
 
 
 class Relay:
-    """Both ends of the handshake with which a mirror pod relays a client to the primary.
+    """Sets up connections that relay a client from a mirror pod to the primary pod.
 
-    `primary` returns the name of the primary pod, or "" during an election.
+    It implements the handshake for both the mirror and the primary. The callback `primary` returns the name of the
+    primary pod, or "" during an election.
     """
 
     def __init__(self, cluster: Cluster, primary: Callable[[], str]) -> None:
@@ -159,10 +160,10 @@ class Pipe(asyncio.Protocol):
             transport.close()
 
     def data_received(self, data: bytes) -> None:
-        """Forward received bytes to the other side of the relayed connection.
+        """Forward received bytes to the opposite socket of the relay.
 
-        Nothing is lost while the client's side is still being set up, because the primary only ever sends after the
-        client has.
+        They are discarded if that socket is not connected. No bytes from the primary are lost while the client's socket
+        is being set up, because the primary sends nothing until the client has sent something.
         """
         if other := self._other():
             other.write(data)
@@ -173,7 +174,7 @@ class Pipe(asyncio.Protocol):
             other.pause_reading()
 
     def resume_writing(self) -> None:
-        """Read from the other side again."""
+        """Resume reading from the opposite socket of the relay, because this socket's write buffer has drained."""
         if other := self._other():
             other.resume_reading()
 
@@ -189,7 +190,7 @@ class Pipe(asyncio.Protocol):
 
 
 class RelayedConnection(Pipe, ClientProtocol):
-    """The client's side of a connection that is relayed to `pod`."""
+    """A mirror pod's protocol handler for a client connection that it relays to the primary, named `pod`."""
 
     def __init__(self, client: Client, relay: Relay, pod: str) -> None:
         self.other = Pipe()

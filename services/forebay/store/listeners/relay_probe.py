@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 RUN_BYTES = 8
 UNKNOWN_RUN = bytes(RUN_BYTES)
-"""The all-zero process ID, which means that the relaying mirror's process is unknown.
+"""The all-zero ID, which means that the relaying mirror's process is unknown; see `run_of`.
 
 Mirror pods of release 0.3.0 send it, because they do not identify their process.
 """

@@ -53,12 +53,15 @@ class OpenListener(NamedTuple):
 
 
 class Listeners:
-    """The listeners other than gRPC and health, by their name in `spec.listeners`."""
+    """Manages a Store's network listeners, such as those for AMQP and MQTT, by name in `spec.listeners`.
+
+    The gRPC and health check listeners are not included.
+    """
 
     def __init__(self, connections: Connections, relay: Relay | None) -> None:
         self.grpc = GrpcSettings()
         self.protocols: Mapping[str, Callable[[Client], ClientProtocol]] = {}
-        """The factory for each listener's protocol handler, by listener name.
+        """The factory for each listener's protocol handler, by listener name. WebSocket listeners use that of `mqtt`.
 
         It is empty until this pod serves clients.
         """
@@ -73,7 +76,10 @@ class Listeners:
         self._ended = False
 
     def configure(self, store: Store, document: ConfigDocument, tasks: Supervisor) -> list[FieldViolation]:
-        """Open, move and close listeners, and return their errors. Only a removed listener loses its connections."""
+        """Open, rebind and close network listeners to match the Store's spec, and return their errors.
+
+        Existing connections stay open unless their listener is removed.
+        """
         if self._ended:
             return []
         self._violations = []
@@ -198,7 +204,7 @@ class Listeners:
             connection.refused("HANDSHAKE_FAILED", f"the handshake failed: {error!r}")
 
     async def _find_primary(self, connection: Connection, accepted: socket.socket, relay: Relay | None) -> bool:
-        """Wait until some pod serves clients.
+        """Wait until some pod serves clients, or raise `UnavailableError` after `HOLD_SECONDS`.
 
         Return True if it is another pod, to which the connection is then relayed.
         """

@@ -1,4 +1,4 @@
-"""The certificate of a TLS listener, from a Secret or from the files of the gRPC server."""
+"""Loads a TLS listener's certificate from a Kubernetes Secret or from the gRPC server's certificate files."""
 
 import asyncio
 import ssl
@@ -28,14 +28,16 @@ class ListenerTls:
         self.authorities: frozenset[bytes] = frozenset()
         """The CA certificates, in DER, that are configured for this listener to verify client certificates."""
         self.fleets: frozenset[bytes] = frozenset()
-        """The CA certificates, in DER, that sign the client certificates of devices that log in under a user.
+        """The CA certificates, in DER, that sign the client certificates of devices.
 
-        A change takes effect when the listener's certificate is next loaded.
+        Devices are clients that have their own credentials but log in as one shared user. A change takes effect when
+        the listener's certificate is next loaded.
         """
         self.requires_certificate = False
         """Whether every client must present a certificate.
 
-        A change applies when the listener's certificate is next loaded.
+        A change applies to TLS handshakes when the listener's certificate is next loaded. It also applies to the
+        connections that are already open.
         """
         self._path = path
         self._directory: CertificateDirectory | None = None

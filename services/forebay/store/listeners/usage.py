@@ -10,14 +10,14 @@ from forebay.util.plurals import Count
 
 
 class ConnectionUsage:
-    """Counts connections and channels.
+    """Counts open connections and channels against the limits of their virtual hosts and users.
 
-    Methods that add raise `ResourceExhaustedError` at a limit, and change nothing.
+    If an addition would exceed a limit, the method raises `ResourceExhaustedError` and leaves the usage unchanged.
     """
 
     def __init__(self, memory: MemoryQuota, descriptors: Quota) -> None:
         self.connections: Counter[str] = Counter()
-        """The number of open connections, by login name."""
+        """The number of open connections, by user name."""
         self.channels: Counter[str] = Counter()
         self._memory = memory
         self._descriptors = descriptors
@@ -48,7 +48,10 @@ class ConnectionUsage:
             self._charge(*charged, -1)
 
     def resize(self, connection: object, size: int) -> None:
-        """Change the memory of a connection, unless it has been removed."""
+        """Set a connection's charge in the memory budget to `size` bytes, unless it is no longer counted.
+
+        Raises `ResourceExhaustedError` if there is no room.
+        """
         if connection not in self._charged:
             return
         owner, before = self._charged[connection]

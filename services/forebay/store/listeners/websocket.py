@@ -30,7 +30,7 @@ _EXPECTED = "this port serves MQTT over WebSocket: connect to a ws:// or wss:// 
 
 
 class FramedTransport(asyncio.Transport):
-    """An open WebSocket, as the transport of a protocol."""
+    """An asyncio transport that carries the bytes of a protocol, such as MQTT, in WebSocket binary frames."""
 
     def __init__(self, socket: asyncio.Transport, protocol: asyncio.Protocol, refuse: Callable[[str], None]) -> None:
         self.writable = True
@@ -117,7 +117,7 @@ class FramedTransport(asyncio.Transport):
         asyncio.get_running_loop().call_soon(self._advance)
 
     def can_write_eof(self) -> bool:
-        """Return True, because a close frame ends only this side's output."""
+        """Return True, because a WebSocket can be half-closed: after sending a close frame, it can still receive."""
         return True
 
     def write_eof(self) -> None:
@@ -271,14 +271,14 @@ class WebSocket(ClientProtocol):
         self._protocol.tick(now)
 
     def end(self, error: ServiceError) -> None:
-        """Stop serving at once, send the reason if possible, and close."""
+        """Close the connection. If the WebSocket is open, the inner protocol first tries to send `error`."""
         if self._framed:
             self._protocol.end(error)
         else:
             self._socket.close()
 
     def describe(self, status: pb.ConnectionStatus) -> None:
-        """Let the wrapped protocol fill in the connection's status, and add "over WebSocket" to its name."""
+        """Let the wrapped protocol fill in the connection's status, and append " over WebSocket" to its `protocol`."""
         self._protocol.describe(status)
         status.protocol += " over WebSocket"
 

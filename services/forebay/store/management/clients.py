@@ -56,12 +56,13 @@ class ClientReports:
     async def users(self, request: Request) -> list[Json]:
         """Describe the calling user, and the users of the virtual hosts that the caller administers.
 
-        The descriptions include no credentials.
+        An administrator of the whole Store sees all users. If the request's path names a user, only that user is
+        described. The descriptions include no credentials.
         """
         return [_describe_user(user) for user in self._users() if _is_shown(request, user)]
 
     async def permissions(self, request: Request) -> list[Json]:
-        """Describe the permissions of the users that the caller may see."""
+        """Describe the caller's own permissions, and those of other users in the virtual hosts that it administers."""
         return [
             {"user": user.name, "vhost": host, **user.hosts[host].model_dump(include={"configure", "write", "read"})}
             for user in self._users()
@@ -69,7 +70,7 @@ class ClientReports:
         ]
 
     async def topic_permissions(self, request: Request) -> list[Json]:
-        """Describe the routing key restrictions of the users that the caller may see."""
+        """Describe the caller's routing key restrictions, and those of others in virtual hosts it administers."""
         return [
             {"user": user.name, "vhost": host, "exchange": topic.exchange, "write": topic.write, "read": topic.read}
             for user in self._users()

@@ -23,7 +23,10 @@ async def list_exchanges(request: Request) -> list[Json]:
 
 
 async def list_bindings(request: Request) -> list[Json]:
-    """Describe the bindings in a request's virtual hosts, including the implicit ones of the default exchange."""
+    """Describe the bindings in a request's virtual hosts whose destinations the user may see.
+
+    The implicit bindings of the default exchange are included.
+    """
     broker = request.session.broker
     return _describe_all(request, [*map(_implicit, broker.queue_names()), *broker.topology.bindings])
 

@@ -1,4 +1,4 @@
-"""RabbitMQ's health checks. One that fails has the status 503 and a reason."""
+"""The management API routes for RabbitMQ's health checks. A failed check returns status 503 and a reason."""
 
 import time
 from http import HTTPStatus

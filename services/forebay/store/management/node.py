@@ -1,4 +1,7 @@
-"""The routes that describe the process which serves the Store. It is the only node."""
+"""The management API routes that describe cluster nodes.
+
+The process that serves the Store is reported as the only node.
+"""
 
 import os
 import resource
@@ -22,7 +25,10 @@ PROTOCOLS = {
     "wss": "https/web-mqtt",
     "relay": "clustering",
 }
-"""Maps the Store's listener names to RabbitMQ's protocol names, where the two differ."""
+"""Maps the Store's listener names to RabbitMQ's protocol names, where the two differ.
+
+The management listener is not included, because its protocol name depends on whether it uses TLS.
+"""
 
 
 class Node(NamedTuple):

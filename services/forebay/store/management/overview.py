@@ -48,7 +48,10 @@ class Overview:
         ]
 
     async def limits(self, request: Request) -> list[Json]:
-        """List each virtual host's configured limits, omitting those that RabbitMQ does not have."""
+        """List the configured limits of the requested virtual hosts that the user may access or monitor.
+
+        Limits that RabbitMQ does not have are omitted.
+        """
         stated = {host: self._broker.quotas.tenants.limits.get(host) for host in covered_hosts(request)}
         return [
             {"vhost": host, "value": value} for host, limits in stated.items() if limits and (value := _limits(limits))

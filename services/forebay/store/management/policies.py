@@ -9,7 +9,7 @@ from forebay.store.management.routes import Json, Request, Route
 
 
 async def list_policies(request: Request, *, operator: bool) -> list[Json]:
-    """Describe the policies in the requested virtual hosts, in RabbitMQ's format.
+    """Describe, in RabbitMQ's format, the policies of the requested virtual hosts that the user may list.
 
     If `operator` is true, describe the operator policies instead of the ordinary ones.
     """

@@ -34,7 +34,7 @@ class QueueReports:
         self._channels = channels
         self._rates = Rates()
         self._listing = asyncio.Lock()
-        """Lock that allows one listing of queues at a time, which bounds their memory."""
+        """Lock that lets only one request list the queues at a time, to limit the memory that listings use."""
 
     def routes(self) -> list[Route]:
         """Return the routes."""

@@ -22,7 +22,7 @@ COUNTERS: dict[str, Callable[[pb.QueueCounters], int]] = {
     "ack": lambda counters: counters.acked - counters.auto_acked,
     "redeliver": lambda counters: counters.redelivered,
 }
-"""Functions that read a queue's counters, by RabbitMQ's names.
+"""Maps each of RabbitMQ's `message_stats` names to a function that computes it from a queue's counters.
 
 As in RabbitMQ, `deliver`, `get` and `ack` leave out the messages that need no acknowledgement.
 """

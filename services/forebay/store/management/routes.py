@@ -25,7 +25,7 @@ class Request(NamedTuple):
     headers: Mapping[str, str]
 
     def name(self, variable: str = "name") -> str:
-        """Return the qualified name of a queue or exchange in the path."""
+        """Return the queue or exchange name in the URL path's variable `variable`, qualified by its virtual host."""
         name = self.path[variable]
         return qualify(self.path["host"], "" if name == DEFAULT_EXCHANGE else name)
 
@@ -71,7 +71,7 @@ class Route(NamedTuple):
     answer: Callable[[Request], Awaitable[object]]
     """The handler, which returns a `Reply` or the JSON value of the response, or raises `ServiceError`."""
     tag: UserTag = UserTag.MANAGEMENT
-    """The user tag that RabbitMQ requires for this route."""
+    """The RabbitMQ user tag that this route requires. It applies only to users whose spec sets `rabbitmqTags`."""
 
 
 def flag(values: Mapping[str, object], name: str, *, default: bool = False) -> bool:

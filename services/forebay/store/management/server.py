@@ -130,9 +130,10 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
     def handle_error(
         self, request: web.BaseRequest, status: int = 500, exc: BaseException | None = None, message: str | None = None
     ) -> web.StreamResponse:
-        """Answer a malformed request. aiohttp would log its text, which may include a password.
+        """Answer a malformed HTTP request with an error, without logging the request's text.
 
-        See https://github.com/aio-libs/aiohttp/issues/3287.
+        By default aiohttp logs that text, which may include a password. See
+        https://github.com/aio-libs/aiohttp/issues/3287.
         """
         return _refuse(request, _malformed())
 

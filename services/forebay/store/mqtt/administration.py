@@ -55,7 +55,7 @@ class MqttAdministration:
     async def list_sessions(
         self, caller: Principal, request: pb.ListSessionsRequest
     ) -> Listing[ClientSession, pb.SessionStatus]:
-        """Return the MQTT sessions, oldest first.
+        """Return the MQTT sessions, oldest first. If the request has a client ID, return only those with that ID.
 
         A caller with restricted permissions sees only its own user's sessions.
         """

@@ -39,8 +39,8 @@ Drops for reasons that are not listed here are only counted.
 class Context:
     """The state that all MQTT components share: settings, stored sessions, quotas and drop counters.
 
-    The `report` callback is called when dropped messages need an operator's attention. It receives a reason code, a
-    description of the problem, and the client ID.
+    The `report` callback is called when dropped messages or full backlogs need an operator's attention. It receives a
+    reason code, a description of the problem, and the affected client ID, queue or virtual host.
     """
 
     def __init__(
@@ -86,7 +86,7 @@ class Context:
 
     @property
     def grace_seconds(self) -> float:
-        """Seconds that MQTT clients are given to reconnect after the Store has started."""
+        """Seconds that MQTT clients are given to reconnect, for example after a restart or the loss of a mirror pod."""
         return self.settings.reconnect_grace_period.total_seconds()
 
     def targets(self, message: pb.Message, retain: bool) -> tuple[str, ...]:

@@ -184,5 +184,5 @@ def session_bytes(key: ClientKey) -> int:
 
 
 def text_bytes(text: str) -> int:
-    """Return an upper bound on the bytes that a string's characters take, in memory or encoded as JSON."""
+    """Estimate the bytes that a string's characters take, in memory or encoded as JSON."""
     return len(text) if text.isascii() else 6 * len(text) + 32

@@ -49,7 +49,7 @@ class StoredSession(NamedTuple):
     id: str
     """The session's ID, which begins the keys of its other records."""
     expiry: int
-    """Seconds for which the session outlasts a connection."""
+    """The session expiry interval: seconds for which the session is kept after its client disconnects."""
     ends_ms: int = 0
     """Unix time in milliseconds at which the session expires, or 0 while its client is connected."""
 
@@ -189,12 +189,15 @@ RECEIPT = RecordKind(
 
 # Wills
 class StoredWill(NamedTuple):
-    """The will of a connection."""
+    """The stored will message of one MQTT connection, with its delay and the time at which it is due."""
 
     delay: int
     """The will delay in seconds."""
     due_ms: int
-    """Unix time in milliseconds at which the will is published, or 0 while its client is connected."""
+    """Unix time in milliseconds at which the will is due to be published.
+
+    It is 0 while the client is connected, and while it is expected to reconnect after an interrupted connection.
+    """
     content: bytes
 
     @property
@@ -284,7 +287,10 @@ FEEDS = RecordKind[range, FeedRecord](
     Codec(lambda span: f"{span.start}-{span.stop}", lambda key: range(*map(int, key.split("-")))),
     Codec(_encode_feeds, _decode_feeds),
 )
-"""Records of which topic filters each stored message waits for, by the range of log positions that they cover."""
+"""Stored records of which topic filters each undelivered MQTT message matches.
+
+The key is the range of message log positions that the record covers.
+"""
 
 
 # State that was loaded from another broker

@@ -38,10 +38,10 @@ from forebay.store.mqtt.wire.topics import swap_separators
 from forebay.store.queueing.publishing.topology import Subscribers
 
 SAVE_SECONDS, SAVES_PER_SWEEP = 0.5, 120
-"""The timing of two background tasks.
+"""The intervals for saving the MQTT sessions' delivery progress and for removing expired messages.
 
-The sessions' progress, such as QoS 1 acknowledgements, is saved every `SAVE_SECONDS`. Expired messages are removed once
-every `SAVES_PER_SWEEP` saves.
+The progress, such as QoS 1 acknowledgements, is saved every `SAVE_SECONDS`. Expired messages are removed once every
+`SAVES_PER_SWEEP` saves.
 """
 OPEN_SECONDS = 8.0
 """Maximum seconds that a client waits for the Store to restore its MQTT state from disk."""
@@ -91,8 +91,8 @@ class MqttServer:
         self._first_unused = 0
         """The lowest position that a new message in the MQTT message log may get.
 
-        It is above every position that a stored session refers to. Those positions are thus not reused, even if the log
-        has lost its newest messages.
+        It is beyond every message that a stored session refers to. The positions of those messages are thus not reused,
+        even if the log has lost its newest messages.
         """
         self._started_at = 0
         """The position that the MQTT message log had reached when this process opened it."""

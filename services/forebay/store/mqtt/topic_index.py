@@ -36,7 +36,7 @@ class TopicIndex(Generic[T]):
     def __init__(self) -> None:
         self._chunks: list[list[T]] = []
         self._lasts: list[str] = []
-        """The last topic of each chunk."""
+        """The last topic in each chunk of the sorted topic list. It is used to find a topic's chunk by bisection."""
 
     def __iter__(self) -> Iterator[T]:
         return chain.from_iterable(self._chunks)

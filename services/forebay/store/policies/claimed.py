@@ -9,10 +9,10 @@ LENGTH_LIMITS = ("max_length", "max_bytes")
 
 
 def claimed_settings(effective: Settings, own: Settings, operator_policy: Settings) -> Settings:
-    """Return the settings to override while a reader, such as Spark, has claimed a queue to read it by offset.
+    """Return the changes to a queue's settings that apply while a reader, such as Spark, has claimed the queue.
 
-    No policy may remove messages from such a queue. The queue's own TTL and length limits still apply, and so do limits
-    that refuse publishers instead of dropping messages.
+    The claim lets that reader alone consume the queue, by offset, and no policy may remove messages meanwhile. The
+    queue's own TTL and length limits still apply, and so do limits that refuse publishers instead of dropping messages.
 
     A tenant must not escape an operator policy by claiming the queue. The length limits of such a policy therefore
     stay, but refuse publishers.

@@ -60,7 +60,7 @@ class PolicySet:
         self._has_alternates = any(policy.spec.alternate_exchange is not None for policy in self.policies)
 
     def is_like(self, other: "PolicySet") -> bool:
-        """Return whether another policy set has the same effect as this one."""
+        """Return whether another policy set has the same policies, in the same order, and the same defaults."""
         return self._inputs == other._inputs
 
     @property
@@ -175,7 +175,8 @@ def _is_quorum(queue: QueueSpec) -> bool:
 def _serves_protocol(queue: QueueSpec) -> bool:
     """Return whether the Store created a queue for its own purposes, so that no policy applies to it.
 
-    These are the internal queues, and the queues for direct reply-to and MQTT shared subscriptions.
+    Examples are the internal queues, and the queues for direct reply-to, MQTT shared subscriptions and refused MQTT
+    messages.
     """
     name = split(queue.name)[1]
     return queue.internal or (queue.declared and name.startswith("amq.") and not name.startswith("amq.gen-"))

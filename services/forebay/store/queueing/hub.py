@@ -102,9 +102,9 @@ class QueueHub:
         self._alarms = alarms
         self._minimum = minimum
         self._full = {False: "", True: ""}
-        """The current disk-full errors, or "" where there is none.
+        """The current disk-full error messages, keyed by whether they concern the temporary queues.
 
-        The key True is for the temporary queues, and False for all other queues.
+        The key False stands for all other queues. A value is "" if there is no error.
         """
         self._blocked = ""
         self.memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
@@ -226,7 +226,7 @@ class QueueHub:
 
     @property
     def intake(self) -> Intake:
-        """The memory budget for the requests that Publish streams read."""
+        """The memory budget for the messages that the Store receives from gRPC, AMQP and MQTT publishers."""
         return self.memory.intake
 
     def publisher(self, wake: Callable[[], None]) -> HubPublisher:
@@ -282,16 +282,16 @@ class QueueHub:
         return wall_ms(self._clock)
 
     async def resend(self, queue: QueueProcess, source: str, count: int) -> pb.ResendResponse:
-        """Resend messages from the head of a queue of undeliverable dead letters.
+        """Resend up to `count` messages from the head of `queue`, a queue of undeliverable dead letters.
 
-        A non-empty `source` selects those from one queue.
+        If `source` is not empty, only the dead letters that came from the queue of that name are resent.
         """
         return await queue.resend(count, partial(self.letters.resend, queue.spec, source))
 
     # Inspection
     @property
     def storage(self) -> Storage:
-        """The disk and the message stores."""
+        """The Store's disk storage, including the message stores that hold message bodies."""
         return self._storage
 
     def list(self) -> Sequence[pb.QueueStatus]:
@@ -382,7 +382,10 @@ class QueueHub:
         return {uid: process for uid, process in self._queues.items() if uid not in self.unmanaged}
 
     async def add(self, queues: Sequence[QueueSpec]) -> builtins.list[QueueProcess]:
-        """Start queues that are not part of the configuration. They have no name until `set_name`."""
+        """Start queues that are not part of the configuration, and return them.
+
+        Clients cannot reach such a queue by its name until `set_name` is called for it.
+        """
         self.unmanaged.update(queue.uid for queue in queues)
         self._start(queues)
         processes = [self._queues[queue.uid] for queue in queues]
@@ -572,9 +575,9 @@ class QueueHub:
 
     # Shutdown
     def prepare_handover(self) -> None:
-        """Prepare a primary to hand over to a mirror: stop delivering, and record that in each queue.
+        """Prepare a primary to hand over to a mirror: stop delivering, and record that in the queues.
 
-        The record is written by the next commit.
+        Only durable queues with messages need the record. It is written by the next commit.
         """
         if self._followers:
             self._followers.stop_leading()

@@ -25,16 +25,18 @@ class QueueRules(NamedTuple):
     This matters only if no consumer takes the message at once.
     """
     refuses_before_delivery: bool = False
-    """Whether a queue with a length limit of 0 that refuses overflow refuses every message.
+    """Whether a queue with a length limit of 0 refuses a message even when a consumer could take it at once.
 
-    If not, it still accepts the messages that a consumer can take at once.
+    This applies only to queues that are set to refuse new messages when full. If False, such a queue accepts the
+    messages that a consumer can take at once. A queue whose limit counts unacknowledged messages refuses them either
+    way.
     """
     retains_dead_letters: bool = True
     """Whether the queue's default dead-letter strategy is `AtLeastOnce`."""
     keeps_set_aside_letters: bool = False
-    """Whether the queue's undeliverable dead letters must never be dropped to free disk space.
+    """Whether the queue's undeliverable dead letters are protected as with the strategy `AtLeastOnce`.
 
-    If it is False, they are protected only if the queue uses the dead-letter strategy `AtLeastOnce`.
+    Protected ones are not dropped to free disk space. `set_aside.queue_for` has the exact conditions.
     """
     delivers_past_lowered_limit: bool = False
     """Whether a message that already exceeds a newly lowered delivery limit is delivered once more.
@@ -44,9 +46,9 @@ class QueueRules(NamedTuple):
     preempts_active_consumer: bool = False
     """Whether a new consumer with a higher priority replaces the queue's current single active consumer."""
     sends_requeued_back: bool = False
-    """Whether a message that is requeued again and again is eventually moved to the back of the queue.
+    """Whether a message that is requeued again and again can be moved to the back of the queue.
 
-    This applies only if the queue has no delivery limit.
+    That does not happen if the queue has a delivery limit or must keep its order; see `QueueSpec.front_redeliveries`.
     """
 
 

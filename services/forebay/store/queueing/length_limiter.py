@@ -23,7 +23,10 @@ MAX_TRIM_PASSES = 500
 """Maximum number of rounds of dropping excess messages before other tasks on the event loop may run."""
 SAMPLE_MESSAGES = 200
 SAMPLE_BYTES = 256 << 10
-"""Maximum bytes of stored messages that are sampled to estimate `QueueCore.overhead` after a start."""
+"""Maximum bytes of stored messages that a started queue reads to estimate their size beyond the body.
+
+The estimate is kept in `QueueCore.overhead`.
+"""
 
 
 class LengthLimiter:

@@ -2,10 +2,10 @@
 
 These rules decide when a published message is confirmed:
 
-- A persistent message is confirmed and delivered only after it is committed, so that a crash cannot undo either. If it
-  is discarded on arrival because its TTL is 0, it is confirmed without a commit.
-- A transient message is confirmed without a commit if the queue has a consumer and few ready messages, and nothing has
-  to be written for the message. It still waits if earlier messages are uncommitted, to keep the order.
+- A durable queue confirms and delivers a persistent message only after committing it, so that a crash cannot undo
+  either. If the message is discarded on arrival because its TTL is 0, it is confirmed without a commit.
+- Other messages can be confirmed without a commit if the queue has a consumer and few ready messages, and nothing has
+  to be written for them. They still wait if earlier messages are uncommitted, to keep the order.
 - A duplicate waits for a commit too, because the original message may not be committed yet.
 - If the queue stops or crashes before the commit, the waiting messages are refused. They may have been stored anyway,
   so a retry can create duplicates.
@@ -116,7 +116,7 @@ class QueueListeners:
     unused: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
     """Functions called when a queue's last consumer has gone."""
     overflowed: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
-    """Functions called when a length limit drops messages from a queue."""
+    """Functions called when a queue drops messages because of a length limit, or to free disk space."""
 
 
 class HubLinks(NamedTuple):
@@ -133,9 +133,9 @@ class HubLinks(NamedTuple):
 class LiveQueue:
     """A running queue. Each restart of the queue creates a new instance.
 
-    It takes part in group commits as a `CommitParticipant`. If a commit, timer or dead-letter callback fails, the queue
-    calls `crash` itself. The same goes for the methods that limit its memory, such as `update_memory_target`. The other
-    methods pass exceptions on, and their caller must then call `crash`.
+    It takes part in group commits as a `CommitParticipant`. Some methods, such as `take`, `settle`, `dispatch` and
+    `update_memory_target`, call `crash` themselves if they fail. The others pass an unexpected exception on, and their
+    caller must then call `crash`.
     """
 
     def __init__(
@@ -148,12 +148,12 @@ class LiveQueue:
         links: HubLinks,
     ) -> None:
         self.readers: list[Callable[[], None]] = []
-        """Callbacks that run when messages become ready, for the Store's own reading of an internal queue.
+        """Callbacks that run when messages become ready, so that the Store can read or watch an internal queue.
 
-        A queue that has any does not deliver to consumers.
+        If there are any, `dispatch` calls them instead of offering the messages to consumers.
         """
         self.logged = spec.implementation == BUILT_IN and not spec.temporary
-        """Whether the write-ahead log writes this queue's changes."""
+        """Whether this queue's changes are written to the Store's shared write-ahead log."""
         levels = get_levels(backing) if spec.implementation == BUILT_IN else ()
         self._built_in_levels = [level for level in levels if isinstance(level, VariableQueue)]
         self._memory = links.memory
@@ -232,9 +232,10 @@ class LiveQueue:
         self._wakeup.set()
 
     async def _unmarked_origins(self) -> list[tuple[bytes, int]]:
-        """Return the publisher and sequence number of the messages that are newer than the deduplication state.
+        """Return the publisher name and sequence number of each stored message that deduplication has not recorded.
 
-        That state is written after the messages, so a crash can leave stored messages that it does not cover.
+        The deduplication state is written after the messages, so a crash can leave stored messages that it does not
+        cover.
         """
         backing, budget = self.core.backing, self.core.deliveries
         origins: list[tuple[bytes, int]] = []
@@ -312,7 +313,10 @@ class LiveQueue:
         return admitted
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
-        """Enqueue the admitted messages, and record every outcome in `confirm`."""
+        """Enqueue the messages of a published batch that `admit` has accepted.
+
+        The result for each message, such as confirmed or refused, is recorded in `confirm`.
+        """
         core = self.core
         counters = core.counters
         if core.spec.expires_ms is not None and self._unused_for() >= 0:
@@ -503,7 +507,7 @@ class LiveQueue:
         return became_ready > 0
 
     def dispatch(self) -> None:
-        """Offer the messages that have become ready to the consumers."""
+        """Offer the messages that have become ready to the consumers, or call `readers` instead if there are any."""
         if not self.readers:
             self._guarded(self._dispatch)
         for reader in self.readers:
@@ -549,7 +553,7 @@ class LiveQueue:
         return not (self._failure or self._ended) and self.core.backing.checkpoint_due
 
     def checkpoint(self) -> None:
-        """Compact the journal. See `CommitParticipant`."""
+        """Compact the queue's on-disk journal of changes. See `CommitParticipant`."""
         self.core.backing.checkpoint()
 
     @property
@@ -645,7 +649,7 @@ class LiveQueue:
     def response_bytes(self, wanted: int) -> int:
         """Return the size limit in bytes for a Get or Browse response.
 
-        It is `wanted`, or less if the Store's memory budget for deliveries is smaller.
+        It is `wanted`, capped by the Store's memory budget for deliveries. That cap is at least `MIN_RESPONSE_BYTES`.
         """
         return min(wanted, max(self.core.deliveries.limit, MIN_RESPONSE_BYTES))
 
@@ -690,7 +694,10 @@ class LiveQueue:
         return taken
 
     async def purge(self) -> int:
-        """Remove the messages that no consumer holds; return their number."""
+        """Purge the queue, and return the number of messages removed.
+
+        Messages that were delivered to a consumer and are still unacknowledged stay.
+        """
         removed = await self.core.backing.purge()
         delayed = self.dispatcher.redelivery.take_delayed(inf) + self.dispatcher.reservations.unowned.take()
         self.core.ack(delayed)

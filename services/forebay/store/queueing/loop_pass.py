@@ -8,7 +8,11 @@ import structlog
 log = structlog.stdlib.get_logger(__name__)
 
 INPUT, DELIVERY, OUTPUT = range(3)
-"""The phases of a pass, in order: input reaches the queues, deliveries are encoded, and sockets are written."""
+"""The three phases in which `LoopPass` runs its callbacks, in order.
+
+In `INPUT`, received messages reach the queues. In `DELIVERY`, deliveries are encoded. In `OUTPUT`, the sockets are
+written.
+"""
 EARLY_BYTES = 256 << 10
 """Maximum bytes of deliveries that may be encoded immediately, between two runs of `LoopPass`.
 

@@ -15,7 +15,10 @@ from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec
 
 MESSAGE_OVERHEAD = 200
-"""Estimated bytes of metadata, in the queue and its index, for each message that is not only on disk."""
+"""Estimated bytes of memory for one message's metadata in the queue and its index.
+
+It does not apply to messages that are kept only on disk.
+"""
 RUN_OVERHEAD = 600
 """Estimated bytes of metadata for each batch of messages (run) in a queue, on top of the bytes per message.
 
@@ -24,11 +27,11 @@ A message that arrives alone is a batch of its own.
 
 
 class QueueCore:
-    """The shared state of one queue.
+    """The state that the components of one running queue share, such as its settings, storage and counters.
 
     `on_change` requests a commit, `on_lazy_change` requests one that may be delayed briefly, and `on_wake` wakes the
-    queue's background task. `deliveries` is the store's budget for reading and sending messages, and `on_growth`
-    receives the bytes by which the queue's memory has grown.
+    queue's background task. `deliveries` is the Store's memory budget for reading and sending messages. `on_growth` is
+    called with the bytes by which the queue's memory has grown.
     """
 
     def __init__(

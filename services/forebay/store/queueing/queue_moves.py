@@ -1,4 +1,4 @@
-"""One queue's part in atomic transfers of messages between queues (moves), as their target and as their source."""
+"""Lets a queue take part, as source or target, in atomic transfers of messages between queues (moves)."""
 
 from collections.abc import Callable, Sequence
 from functools import partial

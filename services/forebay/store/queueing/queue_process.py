@@ -129,8 +129,8 @@ class QueueProcess:
         self._restarting = asyncio.Lock()
         """Lock that is held while the queue's files are being opened, or closed after a crash.
 
-        It keeps the queue's task from being cancelled during that work, which would leave a thread writing to the
-        files.
+        `detach` waits for it before it cancels the queue's task. Cancelling during that work would leave a thread
+        writing to the files.
         """
         self._calls: set[asyncio.Future[None]] = set()
         """One future for each unary call in progress."""
@@ -298,7 +298,7 @@ class QueueProcess:
                 live.change(spec)
 
     def bindings_changed(self) -> None:
-        """Tell the queue that its bindings have changed, which matters for deduplication.
+        """Tell the queue that its bindings have changed, so that it does not mistake new messages for duplicates.
 
         The queue may now get messages of a named publisher that did not reach it before.
         """
@@ -383,18 +383,26 @@ class QueueProcess:
                 live.dispatcher.serve_settled()
 
     def report_acknowledgements(self, consumer: Consumer) -> None:
-        """After the next commit, report the acknowledgements so far of a consumer that turned automatic reports off."""
+        """Tell a consumer, after the next commit, that its acknowledgements so far are durable.
+
+        This is for consumers that have turned off the automatic reports of durable acknowledgements.
+        """
         with self.running() as live:
             live.dispatcher.report_acknowledgements(consumer)
 
     def cancel(self, consumer: Consumer) -> None:
-        """Stop delivering to a consumer, which may still settle what it holds."""
+        """Stop delivering to a consumer. It may still acknowledge or reject the messages it has received."""
         with self.running() as live:
             live.use()
             live.dispatcher.cancel(consumer)
 
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
-        """Remove a consumer and requeue its unsettled deliveries. `last_seen` is as in ConsumeRequest."""
+        """Remove a consumer, and requeue its unacknowledged messages.
+
+        `last_seen` is the number of the last delivery that the application saw. Later deliveries do not count toward
+        the queue's delivery limit. Without `last_seen`, the messages of a consumer that may reconnect (a worker) are
+        first kept for it.
+        """
         with self.running() as live:
             live.dispatcher.leave(consumer, last_seen)
             live.use()
@@ -616,7 +624,11 @@ class QueueProcess:
                 live.core.grew(min(count * average, BATCH_BYTES))
 
     def running(self) -> _CrashGuard:
-        """Provide the running queue. Raises `UnavailableError` if it is not running or the block crashes it."""
+        """Return a context manager that yields the running queue.
+
+        Raises `UnavailableError` if the queue is not running, or if an unexpected exception in the `with` block crashes
+        it.
+        """
         live = self.live
         if live is None or live.failed:
             raise self._unavailable()

@@ -22,13 +22,16 @@ class QueueSpec:
     """Settings of one queue. Times are in milliseconds. 0 disables a limit unless noted otherwise."""
 
     name: str
-    """The qualified name."""
+    """The queue's name, qualified with its virtual host as `HOST::NAME`.
+
+    In the default virtual host, the prefix is normally omitted.
+    """
     uid: str
     """The queue's unique ID. A queue that is deleted and created again under the same name gets a new one."""
     resource_uid: str = ""
-    """The Kubernetes UID of the queue's StoreQueue resource, if it differs from `uid`; otherwise empty.
+    """The Kubernetes UID of the queue's StoreQueue resource, or empty if the queue has none.
 
-    `uid` identifies the queue's data on disk.
+    It can differ from `uid`, which identifies the queue's data on disk.
     """
     durable: bool = True
     bindings: tuple[str, ...] = ()
@@ -40,7 +43,7 @@ class QueueSpec:
     max_length: int | None = None
     """Maximum number of messages; None for no limit."""
     max_bytes: int | None = None
-    """Maximum total size; None for no limit."""
+    """Maximum total size of the queue's messages, in bytes; None for no limit."""
     overflow: Overflow = "drop-head"
     count_unacked: bool = False
     """Whether unacknowledged messages count toward the queue's length and size limits."""
@@ -69,9 +72,9 @@ class QueueSpec:
     Unlike a redelivery delay, this delay is recorded on disk for each message, so it survives a restart.
     """
     ordering_key: str = ""
-    """The source of the ordering key: `address`, or `header:` and a name.
+    """Which part of a message is its ordering key: `address`, or `header:` followed by a header's name.
 
-    It is empty if messages have no key; see `setting_values.OrderingKey`.
+    It is empty if the queue has no ordering key. See `setting_values.OrderingKey`.
     """
     deduplication_window_ms: int = 0
     """Milliseconds for which the queue remembers a message ID, and treats messages with that ID as duplicates."""
@@ -87,11 +90,12 @@ class QueueSpec:
     It keeps each message for the message's `delay_ms`, and then routes it to its target queues.
     """
     sets_aside: bool = False
-    """Whether the queue keeps the dead letters that no target took."""
+    """Whether this is an internal queue that stores the dead letters which no target queue accepted."""
     stated: dict[str, Any] = field(default_factory=dict, hash=False)
     """The settings that the queue's declaration or StoreQueue gives explicitly, by `QueueSpec` attribute name.
 
-    Values that come from policies or defaults are not included.
+    Values that come from policies or defaults are not included. Neither is a StoreQueue field that is set to its
+    default value.
     """
     declared: bool = False
     """Whether a client has declared the queue. It is false for a StoreQueue and for the Store's own queues."""
@@ -112,7 +116,10 @@ class QueueSpec:
     They replace values from a policy, such as a TTL, that would drop messages before the reader has read them.
     """
     high_priority: int = 0
-    """The lowest message priority that counts as high in a queue with two levels; 0 for any other queue."""
+    """The lowest message priority that counts as high, in a queue that has only a normal and a high priority.
+
+    It is 0 for any other queue.
+    """
     rules: QueueRules = field(init=False, repr=False, compare=False)
     """The behavior of the queue's kind, which follows from `declared`, `always_persistent` and `keeps_former_rules`."""
 
@@ -162,7 +169,7 @@ class QueueSpec:
 
     @property
     def has_dead_letter_address(self) -> bool:
-        """Whether all dead letters go to the built-in topic exchange with one fixed routing key.
+        """Whether all dead letters go to the default virtual host's `amq.topic` exchange with one fixed routing key.
 
         Such dead letters need not name an exchange. They all have the same targets, so they keep their order, unless an
         exchange further along their route examines the rest of the message.
@@ -171,9 +178,10 @@ class QueueSpec:
 
     @property
     def routes_letters(self) -> bool:
-        """Whether different dead letters of this queue can go to different target queues.
+        """Whether different dead letters of this queue may go to different target queues.
 
-        That is so if it has a dead-letter target, unless that is a fixed routing key on the built-in topic exchange.
+        That is assumed if it has a dead-letter target, unless that is a fixed routing key on the default virtual host's
+        `amq.topic` exchange.
         """
         return self.has_dead_letter_target and not self.has_dead_letter_address
 

@@ -32,7 +32,7 @@ class StoreSnapshot:
     resident_limit: int = 0
     """The limit in bytes on the process's resident memory; 0 if other services share the process."""
     publisher_bytes: int = 0
-    """Memory of the deduplication state."""
+    """Bytes of memory that the queues use to detect duplicate messages."""
     publishers_forgotten: int = 0
     indexes: Usage = Usage()  # noqa: RUF009 - it is immutable
     """The disk space and memory that the indexes of all queues use.

@@ -16,7 +16,11 @@ A deadline may be based on the wall clock, and has to be recomputed in case that
 
 
 class Timer:
-    """Calls `callback` by the earliest deadline, or up to `SLACK` seconds after it. It must then be set again."""
+    """A one-shot timer that calls `callback` at the earliest of the deadlines passed to `set`.
+
+    It may fire up to `SLACK` seconds late. It fires early if that deadline is more than `MAX_DELAY` seconds away. After
+    firing, it must be set again.
+    """
 
     def __init__(self, clock: Clock, callback: Callable[[], None]) -> None:
         self._clock = clock

@@ -20,9 +20,12 @@ log = structlog.stdlib.get_logger(__name__)
 
 POLL_SECONDS = 0.5
 MEMBER_SECONDS = 1.0
-"""Timeout for an in-sync replica to report its status during an election."""
+"""Seconds that an election normally waits for the status of an in-sync mirror.
+
+It also applies to the other pods when they are told to reject changes from earlier primaries.
+"""
 NON_MEMBER_SECONDS = 0.25
-"""Seconds that an election waits for the status of a pod that is not an in-sync mirror.
+"""Seconds that an election first waits for the status of a pod that is not an in-sync mirror.
 
 The wait is short, because a failover does not need that pod.
 """
@@ -42,9 +45,9 @@ class Candidate:
 
     def __init__(self, cluster: Cluster, mirror: Mirror) -> None:
         self.peers: Collection[str] = ()
-        """The other configured pods."""
+        """The names of the Store's other configured pods."""
         self.problem = ""
-        """Reason why no pod can be elected."""
+        """The reason why no pod can be elected as the primary; empty if no such problem is known."""
         self._cluster = cluster
         self._lease = cluster.lease
         self._mirror = mirror
@@ -148,8 +151,9 @@ class Candidate:
     ) -> bool:
         """Try to become the primary, and return whether that succeeded.
 
-        First acquire the Lease, and tell the replicas to reject changes from earlier primaries. Their data may have
-        changed until then, so check again that this pod is eligible. Finally, record the result.
+        First acquire the Lease, and tell the replicas to reject changes from earlier primaries. The replicas' data can
+        change until then, so the election is evaluated again. This pod must still be eligible. With `forced`, there
+        must instead still be no eligible pod. Finally, record the result.
         """
         name, before = self._cluster.name, self._lease.record
         epoch = 1 + max(before.epoch, *(replica.state.epoch for replica in replicas))

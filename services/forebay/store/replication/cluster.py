@@ -35,7 +35,7 @@ class Cluster:
     peers: Callable[[int], list[str]]
     """Function that returns the names of the other pods, given the number of mirrors."""
     certified: str
-    """The certificate name that only this Store's pods have; empty without TLS."""
+    """The name in the TLS certificate that identifies this Store's own pods; empty without TLS."""
 
     @asynccontextmanager
     async def stub(self, name: str) -> AsyncIterator[MirrorServiceStub]:

@@ -48,7 +48,7 @@ class MinimumReplicas:
         self._evaluate()
 
     def end(self) -> None:
-        """End the streams whose confirms are waiting for more in-sync replicas."""
+        """Signal a shutdown, which ends the publish streams whose confirms are waiting for more in-sync replicas."""
         self.ended = True
         self._on_change()
 
@@ -79,7 +79,7 @@ class MinimumReplicas:
         return self.problem and f"{KIND}: {self.problem}"
 
     def raised(self) -> list[pb.Alarm]:
-        """Return the alarm, if it is raised."""
+        """Return a list with the alarm about too few in-sync replicas, or an empty list if it is not raised."""
         if not self.problem:
             return []
         alarm = pb.Alarm(kind=KIND, message=self.problem)

@@ -99,7 +99,7 @@ class Pod:
         return self.primary
 
     async def _take_repaired(self) -> Sequence[SetAside]:
-        """Update the stored list of messages that a primary could not read, and return what is left of it.
+        """Update the stored list of messages that a primary could not read, and return the remaining entries.
 
         Messages that this replica can read are removed from the list. They count as repaired, and are delivered
         normally.
@@ -140,7 +140,7 @@ class Pod:
         return UnavailableError(problem, reason=NO_PRIMARY, retry_after=RETRY_SECONDS)
 
     def access(self) -> list[AccessRule]:
-        """Return the access rules that allow the Store's pods to call each other.
+        """Return the access rules that allow the Store's pods to call each other. Without TLS, there are none.
 
         They are needed only if the Store restricts access with rules of its own.
         """
@@ -148,7 +148,7 @@ class Pod:
         return [AccessRule(principal=self._cluster.certified, methods=methods)] if self._cluster.certified else []
 
     def members(self) -> tuple[str, ...]:
-        """Return the in-sync pods, this one first, if it is the primary."""
+        """Return the names of the in-sync pods, with this pod first. The result is empty unless it is the primary."""
         return self.primary.in_sync.members if self.primary else ()
 
     def comparisons(self) -> list[MirrorComparison]:

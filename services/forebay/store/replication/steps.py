@@ -75,7 +75,7 @@ class ReceivedStep:
 
     last: pb.FollowRequest = field(default_factory=pb.FollowRequest)
     bodies: dict[bytes, list[bytes]] = field(default_factory=dict)
-    """The pieces of each body, by message ID."""
+    """The message bodies in this batch of changes, by message ID. Each is a list of the chunks it arrived in."""
     changes: list[pb.QueueChange] = field(default_factory=list)
 
     def add(self, request: pb.FollowRequest) -> None:

@@ -55,7 +55,7 @@ class DiskShares:
         self.full: dict[str, str] = {}
         """The virtual hosts that are out of disk space, each with a text that says why its publishers are stopped."""
         self.active = False
-        """Whether any virtual host is out of disk space. This rule has to review published messages only then."""
+        """Whether any virtual host is out of disk space. Only then do published messages need to pass `review`."""
         self._hub = hub
         self._quota = quotas.add(
             Quota(quotas.tenants, "stored bytes", self._budget, setting="max_stored_bytes", enlarge="expand the volume")
@@ -182,7 +182,10 @@ class DiskShares:
             asyncio.get_running_loop().call_soon(gate.resume)
 
     def review(self, incoming: IncomingBatch, admitted: Admitted) -> None:
-        """Refuse the published messages of virtual hosts that are out of disk space. See `AdmissionRule`."""
+        """Refuse the published messages of virtual hosts that are out of disk space. See `AdmissionRule`.
+
+        This does not apply to AMQP and MQTT publishers, which are paused instead.
+        """
         if incoming.messages.publisher.refused_if_host_full:
             for queue, admission in admitted:
                 self._refuse(incoming, admission, "" if queue.spec.internal else queue.spec.name)

@@ -41,7 +41,7 @@ class Space(NamedTuple):
 
     @property
     def is_short(self) -> bool:
-        """Whether so little space is left that data has to be dropped."""
+        """Whether the virtual host has so little disk space left that expendable data must be dropped."""
         return self._is_low(min(self.room, self.allowance))
 
     @property

@@ -1,6 +1,7 @@
 """Limits how many gRPC streams clients can open.
 
-A new stream must fit in the memory budget, and in its virtual host's share of the maximum number of streams.
+A new stream must fit in the memory budget. If its user has restricted access, it must also fit in its virtual host's
+share of the maximum number of streams.
 """
 
 from collections.abc import Iterator

@@ -29,8 +29,8 @@ class _Candidate(NamedTuple):
 class UndoSpace:
     """Measures and frees the disk space of deleted queues, whose data is kept so that they can be restored.
 
-    This applies to queues that clients have deleted. Their data is tracked either in `copies` or in the lifecycle
-    manager's catalog. The function `inspect` measures the data in the catalog.
+    This applies to queues that clients have deleted. Each such queue is listed either in `copies` or in the catalog of
+    `lifecycle`. The callback `inspect` returns the size of a queue that is listed in that catalog.
     """
 
     def __init__(

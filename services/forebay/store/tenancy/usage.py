@@ -11,7 +11,10 @@ from forebay.store.listeners.connections import Connections
 
 
 def list_usage(connections: Connections, principal: Principal) -> list[pb.Usage]:
-    """Return the resource usage of the virtual hosts and users that the caller may see."""
+    """Return the resource usage of the virtual hosts and users that the caller may see.
+
+    A user is listed only for the resources on which it has a limit.
+    """
     connections.forget_idle()
     return [*_of_hosts(connections, principal), *_of_users(connections, principal)]
 

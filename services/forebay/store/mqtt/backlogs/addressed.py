@@ -23,11 +23,12 @@ def pass_to_recipients(
     find_session: FindSession,
     is_behind: Callable[[ClientSession, int], bool] = lambda *_: False,
 ) -> Iterator[ClientSession]:
-    """Queue a message imported from another broker for the sessions in `recipients`, and yield them.
+    """Queue a message imported from another broker for the sessions in `recipients`, and yield those sessions.
 
-    After a restart, recovery calls this again for the sessions that have not received the message yet. It then passes
-    `is_behind(session, position)`, which returns whether the session has earlier messages that recovery has yet to
-    restore.
+    A session is skipped if it no longer exists or has already received the message.
+
+    After a restart, recovery calls this again. It then passes `is_behind(session, position)`, which returns whether the
+    session has earlier messages that recovery has yet to restore.
     """
     for recipient in recipients:
         session = find_session(ClientKey(entry.host, recipient.user, recipient.device, recipient.client_id))

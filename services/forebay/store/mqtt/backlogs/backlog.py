@@ -1,4 +1,7 @@
-"""One session's unsent QoS 1 and 2 messages, as read positions in the message lists that subscribers share."""
+"""Tracks one MQTT session's unsent QoS 1 and 2 messages.
+
+The session keeps only read positions in the per-filter message lists (feeds), which subscribers share.
+"""
 
 from heapq import heappop, heappush, heapreplace
 from math import inf
@@ -11,8 +14,8 @@ from forebay.store.mqtt.backlogs.message_log import MessageLog
 class Backlog:
     """A session's unsent QoS 1 and 2 messages.
 
-    They are kept as read positions in feeds, the per-filter message lists that subscribers share. So the memory used
-    does not depend on the number of messages.
+    They are kept as read positions in feeds, the per-filter message lists that subscribers share. So the backlog itself
+    needs no memory for each message.
     """
 
     __slots__ = ("_log", "_repeated", "_repeated_bytes", "cursor", "heads")
@@ -56,7 +59,11 @@ class Backlog:
         self._repeated_bytes += size
 
     def take(self) -> Delivery:
-        """Remove the oldest message and return it. The caller must release its reference in the log."""
+        """Remove and return the session's oldest unsent message.
+
+        The delivery holds a reference that keeps its message in the message log. The caller must release that
+        reference.
+        """
         heads = self.heads
         position, reader = heads[0]
         (delivery,) = reader.feed.read(self._log, reader)
@@ -72,7 +79,11 @@ class Backlog:
         return delivery
 
     def take_many(self, count: int, size: int) -> list[Delivery]:
-        """Remove and return the oldest messages: at least one, and no more once `count` or `size` is reached."""
+        """Remove and return the session's oldest unsent messages, at least one.
+
+        No more are taken once there are `count` messages or `size` bytes. Only one is taken if several subscriptions
+        have unsent messages.
+        """
         if len(self.heads) > 1:
             return [self.take()]
         reader = self.heads[0][1]

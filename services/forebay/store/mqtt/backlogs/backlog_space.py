@@ -40,9 +40,10 @@ class Shortage(NamedTuple):
     is_memory: bool
     used: float
     left: float
-    """The extra space that remains for undelivered MQTT messages after the normal limit is reached.
+    """The margin that remains for undelivered MQTT messages after the normal space limit is reached.
 
-    A subscription gets new messages only if its own backlog is smaller than this amount.
+    A subscriber whose backlog is at least this large blocks new messages. There are two exceptions: connected
+    subscribers that keep up, and offline subscribers whose backlogs may be trimmed.
     """
     may_trim: bool = True
     """Whether undelivered MQTT messages may be dropped to end this shortage.
@@ -60,7 +61,7 @@ class Shortage(NamedTuple):
 class BacklogSpace:
     """Tracks the disk and memory that MQTT backlogs use, and decides which messages must wait for space.
 
-    Subscribers that are connected and keep up need no space, so they are always served.
+    Subscribers that are connected and keep up need no space, so they never make a message wait.
     """
 
     def __init__(self, context: Context, feeds: Feeds) -> None:
@@ -94,8 +95,8 @@ class BacklogSpace:
     def measure(self, log: MessageLog, recovering: Container[str] = ()) -> dict[str, list[Shortage]]:
         """Return the shortages of disk space or memory for undelivered MQTT messages, by virtual host.
 
-        A stricter threshold applies to a host that is already listed in `full` or in `recovering`. Its shortage ends
-        only when a tenth of its space is free.
+        A stricter threshold applies to a host that is already listed in `full` or in `recovering`. Its shortage lasts
+        until about a tenth of its space is free.
         """
         stopped = {host for host, shortages in self._shortages.items() if not shortages[0].may_trim}
         self._shortages = {}

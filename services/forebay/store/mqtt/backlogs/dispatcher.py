@@ -231,7 +231,10 @@ class Dispatcher:
             self._context.count_drops(session.key, cause, count)
 
     def save(self, session: ClientSession) -> None:
-        """Write a session's delivery progress to the session table, which stores it at its next flush."""
+        """Write a session's delivery progress to the session table, which stores it at its next flush.
+
+        Nothing is written if the progress is unchanged, or if the session is not persistent.
+        """
         if session in self.unsaved:
             self.unsaved.remove(session)
             if session.id:

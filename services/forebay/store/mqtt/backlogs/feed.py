@@ -81,9 +81,10 @@ class Reader(Generic[S]):
     index: int = 0
     """The index of the reader's next message in the list of messages that match its filter (the feed)."""
     missed: int = 0
-    """How many QoS 0 messages had matched the topic filter when this subscriber's client went offline.
+    """The value of the counter `Feed.missed` at the time when this subscriber's client went offline.
 
-    The difference from `Feed.missed` is the number that the client has missed since.
+    That counter counts the QoS 0 messages that match the topic filter. Its growth since then is the number of messages
+    that the client has missed.
     """
 
     def __lt__(self, other: "Reader[S]") -> bool:
@@ -149,7 +150,7 @@ class Feed(Generic[S]):
         It is 0 if this list is a copy that only holds the unread messages of removed subscriptions.
         """
         self.missed = 0
-        """Number of QoS 0 messages that have matched the feed, and which offline readers have therefore missed."""
+        """Running total of the messages that this feed has passed on with QoS 0, which offline subscribers miss."""
         self.reset()
 
     def reset(self) -> None:
@@ -343,7 +344,7 @@ class Feed(Generic[S]):
 
     @property
     def first_named(self) -> int:
-        """The index of the oldest message in this list from which on the topic of every message is known.
+        """The index in this message list at which the messages with known topics begin.
 
         After a restart, the topics of recovered messages are unknown until they are filled in with `name`.
         """
@@ -370,8 +371,9 @@ class Feed(Generic[S]):
     def last_of(self, reader: Reader[S], topic: str, position: int) -> int | None:
         """Return the log position of the last message on `topic` that `reader` has not read, or -1.
 
-        Messages after the log position `position` are ignored. Return None if the answer is unknown, because the topics
-        of some recovered messages have not been loaded.
+        Messages after the log position `position` are ignored. Topics are compared by hash, so in rare cases the
+        message has another topic. Return None if the answer is unknown, because the topics of some recovered messages
+        have not been loaded.
         """
         pattern = self.key.scope.pattern
         if pattern and not covers(pattern.split("/"), topic.split("/")):
@@ -404,10 +406,10 @@ class Feed(Generic[S]):
         return rows[(stop - 1 - self._base) * _WIDTH + _TOTAL] - rows[(start - 1 - self._base) * _WIDTH + _TOTAL]
 
     def index_after(self, start: int, count: int, size: int, before: float) -> int:
-        """Return the end of the shortest slice from `start` with at least `count` messages and `size` bytes.
+        """Return the index just after the fewest messages from `start` that total `count` messages and `size` bytes.
 
-        The slice ends earlier if it reaches the end of this list, or a message whose log position is `before` or
-        higher.
+        The result is lower if this list ends first, or if a message whose log position is `before` or higher comes
+        first.
         """
 
         def is_enough(stop: int) -> bool:

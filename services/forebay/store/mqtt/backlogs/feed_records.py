@@ -20,13 +20,13 @@ from forebay.store.mqtt.records import FEEDS, FeedRecord, Row
 from forebay.store.mqtt.wire.messages import ClientKey
 
 RECORD_EFFORT = 2048
-"""Number of new MQTT messages after which the filters that the undelivered ones match are saved.
+"""Number of new MQTT messages after which the Store saves which topic filters the undelivered ones match.
 
-The saved records spare the next startup from reading those messages. A large message counts as several, because it
-takes longer to read.
+The saved records spare the next startup from reading those messages. A message counts once for each message list that
+it is added to. A large message counts extra, because it takes longer to read.
 """
 MIN_EFFORT = 128
-"""Minimum number of undelivered MQTT messages for which their matching topic filters are saved.
+"""Minimum number of undelivered MQTT messages that is worth a saved record of the filters that they match.
 
 With fewer, the next startup simply reads the messages. A large message counts as several, because it takes longer to
 read.
@@ -73,15 +73,18 @@ class FeedRecords:
         self._table = context.table
         self._log = log
         self._spans: dict[range, int | None] = dict.fromkeys(recorded_spans(context))
-        """The saved records of undelivered messages, by the range of log positions that each one covers.
+        """Maps the log range of each saved `FeedRecord` to a message count at which to try shrinking the record.
 
-        The value is a threshold: once the range has no more stored messages than this, the record is checked for
-        shrinking. With None, it is checked regardless.
+        A record lists undelivered messages with the topic filters that they match. It is examined once its range has no
+        more stored messages than this count. With None, it is examined regardless of the count.
         """
         self._unchecked: list[range] = []
         self._checked_removals = -1
         self.end = max((span.stop for span in self._spans), default=0)
-        """The message log position up to which the topic filter matches of messages have been saved."""
+        """The message log position at which the saved records end.
+
+        These records say which topic filters each undelivered message matches.
+        """
         log.record_bytes = sum(map(self._memory, self._spans))
 
     @property
@@ -130,9 +133,10 @@ class FeedRecords:
             unrecorded.own = own
 
     def append(self, rows: Sequence[Row]) -> None:
-        """Save records of which topic filters some messages wait for, and advance `end` past them.
+        """Save records of which topic filters some undelivered messages match, and advance `end` past them.
 
-        `rows` must be in ascending order from `end` on, and include every row of each message.
+        Each row pairs a message with a filter; see `Row`. The rows must be in ascending order of log position, from
+        `end` on. All rows of one message must be passed in the same call.
         """
         part: list[Row] = []
         for position, of_message in groupby(rows, itemgetter(0)):

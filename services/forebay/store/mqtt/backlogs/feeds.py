@@ -1,7 +1,10 @@
-"""Finds the MQTT subscriptions that match a message, and adds it to their lists of pending messages.
+"""Finds the MQTT subscriptions that match a message, and passes the message to them.
 
-Subscriptions with the same topic filter share one list, called a feed. The work for each message therefore does not
-grow with the number of offline sessions.
+Equivalent subscriptions to one topic filter share one list of pending messages, called a feed; see `FeedKey`. A message
+is added to the feed only if both the message and the subscriptions have QoS 1 or 2. It is then added once for all of
+them, however many of their sessions are offline. If either has QoS 0, only connected sessions get the message.
+
+A message that names its recipients bypasses the feeds, and goes directly to those sessions.
 """
 
 from collections.abc import Callable, Iterator
@@ -20,7 +23,7 @@ from forebay.store.mqtt.wire.packets import Options
 from forebay.store.mqtt.wire.topics import TopicTree
 
 BYTES_PER_READ = 4096
-"""Bytes of content that count as one extra message when estimating the time to read from disk."""
+"""Message size in bytes that is estimated to take as long to read from disk as one extra small message."""
 
 
 @dataclass(slots=True)
@@ -61,7 +64,7 @@ class Feeds:
         self.woken: dict[ClientSession, None] = {}
         """The connected sessions that have something new to send."""
         self.grown: set[Feed[ClientSession]] = set()
-        """The per-filter message lists that have grown, so that their sessions may have exceeded their limits."""
+        """The per-filter message lists whose subscribers have new messages, and so may have exceeded their limits."""
         self.unrecorded = Unrecorded()
         self._log: MessageLog
         self._routes_changed = routes_changed

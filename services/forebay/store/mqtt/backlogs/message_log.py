@@ -56,7 +56,10 @@ class MessageLog:
         self.sizes: Counter[str] = Counter()
         """The total size in bytes of the stored MQTT messages, by virtual host."""
         self.feed_bytes: Counter[str] = Counter()
-        """Bytes of memory used by the per-filter message lists (feeds), by virtual host. They keep it up to date."""
+        """Bytes of memory used by the per-filter message lists (feeds), by virtual host.
+
+        The feeds update these counts.
+        """
         self.record_bytes = 0
         """Bytes of memory used by `FeedRecords`, which tracks the saved lists of undelivered messages.
 

@@ -51,7 +51,10 @@ class Outbox:
         """
         self.in_flight_bytes = 0
         self.held_back: HeldBack | None = None
-        """The session's oldest QoS 0 messages that wait for an earlier message on their topic, or None."""
+        """The index of the session's QoS 0 messages that must wait for an earlier message on their topic, or None.
+
+        It covers only the oldest unsent QoS 0 messages.
+        """
         self._log = log
         self.transient = _NO_MESSAGES
         """The session's unsent QoS 0 messages. They are kept only while the client is connected."""

@@ -65,7 +65,7 @@ class _Target:
         self.messages.fromlist([position, size, details])
 
     def has_between(self, start: int, stop: int) -> bool:
-        """Return whether the feed has a message in a range of log positions."""
+        """Return whether this topic filter has a recovered message with a log position in `range(start, stop)`."""
         key = self.messages.__getitem__
         parts = range(0, self.unsorted, 3), range(self.unsorted, len(self.messages), 3)
         return any(bisect_left(part, start, key=key) < bisect_left(part, stop, key=key) for part in parts)
@@ -103,7 +103,11 @@ class Recovery:
         self._ended_tree: TopicTree[list[Feed[ClientSession]]] = TopicTree()
         self._in_flight: dict[int, Entry | None] = {}
         self._overlaps = defaultdict[tuple[_Target, ...], "array[int]"](lambda: array("Q"))
-        """The log position and size of each message that matches several topic filters."""
+        """The recovered messages that match several topic filters, grouped by the filters that they match.
+
+        Each value is a flat array with the log position and size of each message. It is used to count such a message
+        only once in a session's backlog.
+        """
         self._new_rows: list[Row] = []
         self._new_own: list[tuple[int, ClientKey]] = []
 

@@ -1,4 +1,4 @@
-"""Drops undelivered MQTT messages when one session exceeds its limits, or all run out of space.
+"""Drops undelivered MQTT messages when a session exceeds its limits, or the space shared by all sessions is full.
 
 - Each session loses its expired messages, and then its oldest messages until it is within its own limits.
 - When the space that the sessions share is full, connected sessions first lose their stored QoS 0 messages, which have
@@ -26,20 +26,20 @@ from forebay.store.mqtt.sessions.session import ClientSession
 SESSIONS_PER_TURN = 200
 """Number of sessions processed before yielding to the event loop."""
 CUT = 0.9
-"""Fraction of its size to which the largest backlog is cut in each round of dropping MQTT messages.
+"""Factor by which the largest session backlog shrinks in each round of dropping MQTT messages.
 
 It applies both to stored messages and to QoS 0 messages in memory.
 """
 KEPT = 0.8
-"""The size below which an offline session's backlog is never trimmed to make space.
+"""Fraction of the average backlog size below which an offline session's backlog is not trimmed for space.
 
-It is a fraction of the average backlog, so short backlogs are spared.
+Sessions with short backlogs thus lose no messages.
 """
 MOST = 0.5
-"""Fraction of the space used by MQTT backlogs above which a shortage is blamed on connected clients.
+"""Share of the MQTT backlog space in use above which connected clients count as the cause of a shortage.
 
-If their backlogs together exceed it, offline sessions with smaller backlogs lose no messages, as long as some of the
-extra margin (`Shortage.left`) remains.
+If their backlogs together exceed this share, no offline session's backlog is cut below the longest backlog of a
+connected client. That protection ends when the extra margin (`Shortage.left`) is used up.
 """
 
 
@@ -63,7 +63,11 @@ class Trimmer:
         self._dropped = dropped
 
     def trim(self, session: ClientSession) -> None:
-        """Drop a session's expired messages, and then the oldest unsent ones beyond its count and size limits."""
+        """Drop the expired messages at the front of a session's backlog, and then enforce the session's limits.
+
+        Unsent messages beyond its count and size limits are dropped, oldest first, beginning with those that have QoS
+        0.
+        """
         settings = self._context.settings
         outbox = session.outbox
         if outbox.has_unsent:

@@ -54,7 +54,7 @@ A client whose publishing is blocked can thus keep its connection alive. It can 
 the space that they use.
 """
 _SILENT_ENDINGS = ("CONNECTION_LOST", "KEEP_ALIVE_TIMEOUT", "SESSION_TAKEN_OVER")
-"""Disconnect reasons that do not show whether the client or a mirror pod has failed.
+"""The disconnect reasons that can mean either that the client has failed or that a mirror pod has.
 
 A connection can reach the primary through a mirror pod. If it ends for one of these reasons, the Store checks whether
 that mirror is still running.

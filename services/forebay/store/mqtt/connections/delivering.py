@@ -20,7 +20,7 @@ from forebay.store.mqtt.wire.packets import DUP, PUBACK, PUBCOMP, PUBREC, PUBREL
 MAX_WINDOW, MAX_WINDOW_BYTES = 1000, 4 << 20
 """Maximum number and total size in bytes of a session's unacknowledged messages."""
 SMALL_WINDOW, SMALL_WINDOW_BYTES = 10, 256 << 10
-"""Lower limits on the number and the bytes of one session's unacknowledged messages.
+"""Reduced maximums for the number and the bytes of one session's unacknowledged messages.
 
 `SMALL_WINDOW` applies while the Store has too many unacknowledged MQTT messages in total. `SMALL_WINDOW_BYTES` applies
 while the virtual host has no space left for undelivered messages.
@@ -68,10 +68,11 @@ class Delivering:
         self._releases: list[bytes] = []
         self._parts: list[bytes] = []
         self._size = self._now_ms = self._first_sent = 0
-        """Three values for the batch of messages that is being sent to the client.
+        """Two byte counts and a timestamp for the batch of messages that is being built for the client.
 
-        They are its size in bytes, the current time in Unix milliseconds, and the bytes of those messages that no other
-        connection has sent yet.
+        - `_size` is the total size of the batch's messages, in bytes.
+        - `_now_ms` is the time at which the batch was started, in Unix milliseconds. It is used for message expiry.
+        - `_first_sent` is the part of `_size` that comes from messages not sent to any client before.
         """
         self._committing = self._shared_first = self._scheduled = False
 
@@ -131,7 +132,10 @@ class Delivering:
         self._send_soon()
 
     def _assign(self) -> bool:
-        """Take the session's next unsent messages, give them packet identifiers, and return whether there were any."""
+        """Take the session's next unsent messages, as far as its limits allow, and return whether any were taken.
+
+        Those with QoS 1 or 2 are given packet identifiers.
+        """
         outbox = self._outbox
         taken = 0
         size = 0
@@ -212,9 +216,9 @@ class Delivering:
         return bool(self._assigned[0][0]) and len(self.unacknowledged) >= self.window and not self._committing
 
     def _overtake(self) -> bool:
-        """Let QoS 0 messages skip ahead of QoS 1 and 2 messages that wait for room in the send window.
+        """Send QoS 0 messages ahead of QoS 1 and 2 messages that wait for the client to acknowledge earlier ones.
 
-        Return whether any did.
+        Return whether any messages were moved ahead.
         """
         outbox = self._outbox
         if not (outbox.transient or outbox.snapshots or any(not packet_id for packet_id, _, _ in self._assigned)):
@@ -342,7 +346,11 @@ class Delivering:
         self._dispatcher.unsaved.add(self._session)
 
     def close(self) -> None:
-        """Drop the QoS 0 messages that were taken for sending but not sent. The others stay unacknowledged."""
+        """Stop delivering, and drop the session's QoS 0 messages that were taken for sending but not sent.
+
+        Its QoS 1 and 2 messages stay unacknowledged. Unacknowledged messages of shared subscriptions return to their
+        queues.
+        """
         self._budget.release(self)
         self._outbox.held_back = None
         while self._assigned:

@@ -72,7 +72,10 @@ class Link:
                 self.output.write(b"".join(group))
 
     def reply(self, data: bytes) -> None:
-        """Send packets other than messages, and close the connection if the client leaves too many unread."""
+        """Send control packets, such as acknowledgements, to the client.
+
+        The connection is closed if the client leaves too many of them unread.
+        """
         self.output.write(data)
         if not self.output.writable:
             self.unread_replies += 1 + len(data) // 64

@@ -17,7 +17,10 @@ from forebay.store.mqtt.backlogs.message_log import Entry, MessageLog
 from forebay.store.mqtt.backlogs.outbox import Outbox
 
 NAMING_BATCH = 256
-"""Number of restored messages whose topics are read from disk at once."""
+"""Number of messages whose topics are read from disk in one batch.
+
+This is needed for messages that were restored after a restart without their topics.
+"""
 
 Assigned = deque[tuple[int, Delivery | None, int]]
 """Packets that were taken from a session's send queue, but are not sent yet.
@@ -79,9 +82,9 @@ class Overtaking:
         return "" if entry.damaged else None
 
     def _take_assigned(self) -> list[Delivery]:
-        """Remove and return the QoS 0 messages that can be sent now from the connection's outgoing packets.
+        """Remove the QoS 0 messages that may be sent now from the connection's outgoing packets, and return them.
 
-        A message can be sent if no packet that stays ahead of it has the same topic. The topics of the packets that
+        A message may be sent if no packet that stays ahead of it has the same topic. The topics of the packets that
         stay are recorded in `_waiting`.
         """
         self._waiting = {}

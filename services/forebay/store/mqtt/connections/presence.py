@@ -45,9 +45,9 @@ class Presence:
         self._unconfirmed = 0
 
     def resume(self) -> None:
-        """At startup, publish a presence message for each connection that the previous process had.
+        """At startup, publish a "disconnected" presence message for each connection that is still recorded on disk.
 
-        The message says that the client was disconnected by a restart or failover.
+        If the connection had not ended before, the message gives a restart or failover as the reason.
         """
         for _, event in PRESENCE.items(self._table):
             if event["event"] == "connected":

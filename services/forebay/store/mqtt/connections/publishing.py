@@ -1,4 +1,4 @@
-"""The publishing side of a connection: checks and routes messages, and acknowledges them in order once stored."""
+"""Checks and routes the messages that an MQTT client publishes, and acknowledges them in order once stored."""
 
 import asyncio
 from collections import deque
@@ -29,14 +29,20 @@ from forebay.store.queueing.publishing.pending_confirm import TooLarge
 
 TOPIC_ALIAS_MAXIMUM = 16
 MAX_CACHED_BYTES = 512
-"""Maximum size of a PUBLISH header that is cached for the next message. An idle connection keeps that cache."""
+"""Maximum size in bytes of a PUBLISH header that a connection caches to reuse for its next message.
+
+The size is limited because the cached header stays in memory while the connection is idle.
+"""
 WAITING_BYTES = 1000
 """Estimated bytes of memory for one action that waits for the session's state to be written to disk.
 
 The size of the message being published is counted separately.
 """
 MAX_COMPLETIONS_BYTES = 6 << 16
-"""Maximum bytes of pending PUBCOMP packets, which is enough for one per packet identifier."""
+"""Maximum bytes of PUBCOMP packets that may wait to be sent on one connection.
+
+That is enough for one packet per packet identifier. A client that exceeds it is disconnected.
+"""
 _BODY = pb.Message.BODY_FIELD_NUMBER
 _SMALL_SIZES = range(990)
 """The sizes in bytes for which the encoded headers of small PUBLISH packets are precomputed.
@@ -110,7 +116,8 @@ class Publishing:
         self._unconfirmed: deque[tuple[int, int]] = deque()
         """The client's published QoS 0 and 1 messages that are not yet stored or refused, oldest first.
 
-        Each item has the packet identifier (0 for QoS 0) and the reason code for the PUBACK.
+        Each item has the packet identifier (0 for QoS 0) and the reason code for the PUBACK. Messages that took the
+        fast path are tracked by the `Acknowledger` instead.
         """
         self._unreleased: set[int] = set()
         """The packet identifiers of the QoS 2 messages received on this connection that await PUBREL."""
@@ -220,9 +227,10 @@ class Publishing:
         return publish._replace(topic=self._aliases[alias])
 
     def _admit(self, envelope: Envelope, packet_id: int, content: bytes, payload: memoryview) -> bool:
-        """Return whether a published message may proceed, and handle its refusal if not.
+        """Check a published message's topic and retain quota, and return whether the caller may publish it as it is.
 
-        A message is refused if the client lacks permission, or if there is no room to retain it.
+        If not, this method handles the message. It is refused if its topic is invalid or not permitted, or if there is
+        no room to retain it. In the last case, a QoS 0 message is published without its retain flag instead.
         """
         if envelope.denial:
             if not self._link.client.is_current:  # Its new permissions may well allow the message.
@@ -257,9 +265,10 @@ class Publishing:
         self._in_order(partial(self._submit, plain, 0, content), len(content))
 
     async def _keep(self, envelope: Envelope, packet_id: int, payload: bytes, error: MqttError) -> None:
-        """Save a message that the client was not allowed to publish in the queue `amq.mqtt.refused`.
+        """Save a refused message in the queue `amq.mqtt.refused`, and then acknowledge it to the client.
 
-        Then acknowledge the message to the client.
+        This is for messages that the client was not allowed to publish. A message that is too large to save is dropped
+        and acknowledged. Any other failure to save it raises `MqttError`.
         """
         self._intake.pin(len(payload))
         try:
@@ -323,7 +332,7 @@ class Publishing:
     def confirm(self, count: int, refusal: str | None) -> None:
         """Answer the client's next `count` published messages, now that they are stored or refused.
 
-        `refusal` is None if every destination queue has stored them, and otherwise the reason why not.
+        `refusal` is the reason why they were refused, or None if they were not refused.
         """
         link = self._link
         replies = []
@@ -337,7 +346,11 @@ class Publishing:
             link.reply(b"".join(replies))
 
     def _refuse(self, head: int, packet_id: int, refusal: str) -> None:
-        """Tell the client that a queue has refused its message, with a reason code or by disconnecting it."""
+        """Handle a queue's refusal of a message that the client published.
+
+        An MQTT 5 client gets a reason code. An MQTT 3 client is disconnected, unless the message is too large and the
+        Store's settings allow it to be discarded. The refusal of a QoS 0 message is only recorded.
+        """
         error = MqttError(Reason.QUOTA_EXCEEDED, f"the message was refused: {refusal}", "MESSAGE_REFUSED")
         is_final = isinstance(refusal, TooLarge)
         if not packet_id or self._link.codec.version == 5 or (is_final and self._context.settings.acknowledges_refused):
@@ -346,9 +359,9 @@ class Publishing:
             self._link.finish(with_remedy(error) if is_final else error)
 
     def _send_refusal(self, head: int, packet_id: int, error: MqttError, *, is_kept: bool = False) -> None:
-        """Tell the client that its published message is refused, by the reason code in the acknowledgement.
+        """Record that a published message is refused, and tell the client by the reason code in the acknowledgement.
 
-        MQTT 3 has no reason codes, so its clients see an ordinary acknowledgement.
+        MQTT 3 has no reason codes, so its clients see an ordinary acknowledgement. Nothing is sent for a QoS 0 message.
         """
         link = self._link
         link.client.refused(error.reason, str(error))

@@ -1,6 +1,7 @@
-"""Saves the messages that MQTT 3 clients publish but the Store refuses, so that they are not lost.
+"""Saves the QoS 1 and 2 messages that MQTT 3 clients are not allowed to publish, so that they are not lost.
 
-MQTT 3 has no negative acknowledgement, so the client cannot learn that its message was refused.
+MQTT 3 has no negative acknowledgement, so the client cannot learn that its message was refused. The messages are saved
+only if `spec.mqtt.keepRefusedMessages` is set.
 """
 
 import asyncio
@@ -27,9 +28,10 @@ Any client can add to that queue, without needing a permission. The queue theref
 exceeds these limits.
 """
 MAX_SOURCE_LENGTH = 256
-"""Maximum length of the sender name by which refused MQTT messages are grouped for dropping.
+"""Maximum length of the name that identifies a refused MQTT message's sender when disk space is freed.
 
-The names of all senders are in memory during that choice, and a client ID alone can be 64 KiB long.
+The senders with the most saved data lose messages first, so the names of all senders are in memory at once. Truncating
+the names limits that memory.
 """
 
 
@@ -44,7 +46,7 @@ class RefusedMessages:
         self._broker = broker
 
     async def keep(self, sender: ClientKey, envelope: Envelope, payload: bytes) -> str | None:
-        """Save a message that an MQTT 3 client was not allowed to publish in the queue of refused messages.
+        """Save a message in the queue of refused messages, because its MQTT 3 client was not allowed to publish it.
 
         Return None once the message is safely on disk, or the reason why it could not be saved.
         """
@@ -66,7 +68,7 @@ class RefusedMessages:
         return problem
 
     def sizes(self) -> dict[str, int]:
-        """Return the bytes of the refused messages, by virtual host."""
+        """Return, by virtual host, the bytes in the queue that saves the refused messages of MQTT 3 clients."""
         return {host: queue.ready_bytes for host in self._broker.hosts if (queue := self._queue(host))}
 
     def may_drop(self, host: str) -> bool:

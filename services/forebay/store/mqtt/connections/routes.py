@@ -18,7 +18,10 @@ MAX_RECENT_ROUTES = 16
 
 @dataclass(slots=True)
 class Envelope:
-    """A PUBLISH packet without its identifier and payload. Consecutive messages often share one."""
+    """The topic, flags and properties of a PUBLISH packet, together with its cached routing result.
+
+    It omits the packet identifier and the payload, so consecutive messages can often reuse the same object.
+    """
 
     head: int
     before_id: bytes

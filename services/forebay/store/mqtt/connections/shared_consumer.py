@@ -98,7 +98,10 @@ class SharedConsumer:
 
     @property
     def writable(self) -> bool:
-        """Whether the receiver can accept another batch. See `Receiver`."""
+        """Whether the shared subscriptions' queues may deliver another batch, which is so when `unsent` is empty.
+
+        See `Receiver`.
+        """
         return not self.unsent
 
     def deliver(
@@ -114,9 +117,10 @@ class SharedConsumer:
         self._send()
 
     def cancelled(self, subscription: Subscription, error: ServiceError) -> None:
-        """Close the MQTT connection, because a shared subscription's queue has cancelled its consumer.
+        """Close the MQTT connection, because the consumer of a shared subscription's queue has failed or was cancelled.
 
-        The client starts consuming from the queue again when it reconnects.
+        The client starts consuming from the queue again when it reconnects. Nothing happens if the connection had
+        already stopped that consumer.
         """
         if subscription.started:
             self._link.fail(MqttError.of(error))

@@ -1,8 +1,8 @@
 """Records which MQTT sessions and messages have been imported from other brokers.
 
-This prevents importing an item twice, even after it has been delivered or deleted. Each import request leaves one
-record, with a hash of each of its items. Items are recognized by that hash and not by their source. One Store can
-therefore import from several brokers, or from the same broker several times.
+This prevents importing an item twice, even after it has been delivered or deleted. An import request leaves at most one
+record, with a hash of each item that it imported or found superseded. Items are recognized by that hash and not by
+their source. One Store can therefore import from several brokers, or from the same broker several times.
 """
 
 import secrets
@@ -18,7 +18,7 @@ from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.records import LOADED, LOADING, LoadedRequest, PendingLoad
 
 RECORD_BYTES = 600
-"""Estimated bytes of memory for the record of one load request, without its value."""
+"""Estimated bytes of memory for the stored record of one MQTT import request, excluding its item hashes."""
 _NUMBERS_PER_REQUEST = 1 << 20
 
 
@@ -80,11 +80,11 @@ class Ledger:
             insort(self._records, record)
 
     def precedes(self, message_id: int, is_at_least: Callable[[int], bool]) -> bool:
-        """Return whether a stored message was imported before the message with the ID `message_id`.
+        """Return whether a given message in the MQTT message log was imported before the message ID `message_id`.
 
-        That is so if it was stored by an import request whose message IDs are all lower than `message_id`. The stored
-        message is identified by the callback: `is_at_least(n)` must return whether its position in the message log is n
-        or higher.
+        The caller describes the given message through `is_at_least(n)`, which must return whether its log position is n
+        or higher. The result is True if that message was stored by an import request whose message IDs are all lower
+        than `message_id`.
         """
         at = bisect_left(self._records, True, key=lambda record: not is_at_least(record.end))
         return any(is_at_least(r.start) and r.last_id < message_id for r in self._records[at : at + 1])

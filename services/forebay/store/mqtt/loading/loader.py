@@ -1,4 +1,7 @@
-"""Answers `LoadMqttState`: checks the caller and the request, and serves one request at a time."""
+"""Serves `LoadMqttState` requests, which import another broker's MQTT sessions and messages.
+
+It checks the caller and the request, and serves one request at a time.
+"""
 
 import asyncio
 from collections.abc import Iterable

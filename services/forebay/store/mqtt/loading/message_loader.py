@@ -65,9 +65,9 @@ class MessageLoader:
         """
 
     async def load(self, messages: Sequence[pb.LoadedMessage]) -> Outcomes:
-        """Store the messages that have not been imported before.
+        """Import the messages that have not been imported before, and return the outcome of each item.
 
-        The session table's next flush records them as imported.
+        The record that they were imported becomes durable at the next flush of the session table.
         """
         digests = [value for message in messages for value in self._digests(message)]
         ids = [message.id for message in messages]
@@ -164,9 +164,10 @@ class MessageLoader:
         return True
 
     def _remember_receipt(self, loaded: pb.LoadedMessage, message: pb.Message) -> None:
-        """Record the packet ID of an imported QoS 2 message in its publisher's session.
+        """Record the packet ID of an imported QoS 2 message in its publisher's session, if that is offline.
 
-        If the publisher never got PUBREC and resends the message, it is then recognized as a duplicate.
+        If the publisher never got PUBREC and resends the message, it is then recognized as a duplicate. A packet ID
+        that the session already tracks is left alone.
         """
         session = self._sessions.by_key.get(self._logins.key_of(self._host, loaded.user, loaded.client_id))
         receipts = self._sessions.receipts

@@ -42,7 +42,10 @@ class Outcomes:
         self.set(items, pb.LOAD_OUTCOME_REFUSED, str(cause))
 
     def warn(self, item: int, reason: str) -> None:
-        """Attach a warning to an imported item that is loaded, but that its client cannot use."""
+        """Attach a warning to the import request's item with this index.
+
+        It is for an item that was imported, but that its MQTT client cannot use.
+        """
         self._reasons[item] = reason
 
     @property
@@ -52,7 +55,7 @@ class Outcomes:
 
     @property
     def final(self) -> list[int]:
-        """The hashes of the items that this import request has dealt with for good.
+        """The hashes of the items in this import request whose outcome is final, so that they need no retry.
 
         They must be recorded, so that later requests skip these items.
         """

@@ -38,7 +38,10 @@ class RetainedTopic:
 
 
 class _Growth(NamedTuple):
-    """The messages, bytes and memory that an accepted retained message will add once it is stored."""
+    """The quota usage that an accepted retained message will add once it is stored.
+
+    It consists of a message count, a size in bytes and an amount of memory.
+    """
 
     owner: Owner
     messages: int
@@ -158,7 +161,8 @@ class RetainedMessages:
     def changed_since(self, host: str, topic: str, position: int) -> bool:
         """Return whether a topic's retained message is stored at or after `position` in the message log.
 
-        Also return True if a new retained message for the topic is about to be stored.
+        An empty message that deleted the retained message also counts, for as long as the index keeps it. Also return
+        True if a new retained message for the topic is about to be stored.
         """
         current = self._topics[host].get(topic)
         return (host, topic) in self._expected or (current is not None and current.position >= position)

@@ -62,7 +62,7 @@ class _List:
 
 
 class RetainedLists:
-    """Caches, for each subscription's topic filter, the list of the retained messages that match it.
+    """Finds the retained messages that match a subscription's topic filter, and caches the long lists of them.
 
     The cache holds no references in the message log, so a listed message can still be deleted.
     """

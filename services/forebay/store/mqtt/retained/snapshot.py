@@ -82,7 +82,11 @@ class Snapshot:
         return None if retained.qos and self._qos else retained
 
     def position_of(self, topic: str) -> int:
-        """Return the log position of the unsent retained message of a topic; -1 if there is none."""
+        """Return the log position of a topic's retained message if the cursor has yet to reach it, or else -1.
+
+        The topic must match one of the subscription's permitted filters. The message may still be skipped when it is
+        reached.
+        """
         retained = self._lists.retained.get(self._selection.host, topic)
         if retained is None or retained.deleted or not self.first <= retained.position <= self._until:
             return -1

@@ -43,7 +43,10 @@ class Receipt:
     session: ClientSession
     packet_id: int
     run: bytes
-    """A random ID of the Store process that gave this QoS 2 message its deduplication number."""
+    """The random ID of the Store process that assigned this QoS 2 message's sequence number.
+
+    Queues use the ID and the number together to discard duplicates.
+    """
     number: int
     checksum: int
     refusal: str | None = None
@@ -99,7 +102,8 @@ class Receipts:
     def create(self, session: ClientSession, packet_id: int, checksum: int) -> Receipt:
         """Start tracking a received QoS 2 message until its PUBREL, and return its state.
 
-        The caller must call `store` next. Raises `MqttError` if the memory quota is used up.
+        The caller must call `store` next. Raises `MqttError` if the memory quota is used up and the session already has
+        at least `ALWAYS_ALLOWED` such messages.
         """
         self.remove(session, packet_id)
         if self.count(session) >= ALWAYS_ALLOWED:

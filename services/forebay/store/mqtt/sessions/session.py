@@ -77,11 +77,15 @@ class ClientSession:
         self.serial = next(_serials)
         """Serial number that orders the sessions of this process by age."""
         self.expiry = expiry
-        """Seconds for which the session outlasts a connection."""
+        """The session expiry interval: seconds for which the session is kept after its client disconnects."""
         self.ends_ms = ends_ms
         """Unix time in milliseconds at which the session expires, or 0 while its client is connected."""
         self.expected_until_ms = 0
-        """End of the grace period for reconnecting, in Unix milliseconds, if the Store itself ended the connection."""
+        """End of the client's grace period for reconnecting, in Unix milliseconds, or 0 if it was given none.
+
+        A client gets one if its connection is interrupted through no fault of its own, or if it was connected shortly
+        before a restart.
+        """
         self.subscriptions: dict[str, TopicSubscription] = {}
         self.outbox: Outbox
         self.connection: SessionConnection | None = None
@@ -97,5 +101,5 @@ class ClientSession:
         return self.ends_ms - 1000 * self.expiry
 
     def is_absent(self, now_ms: int) -> bool:
-        """Return whether the session's client is offline, and no grace period for its reconnection is running."""
+        """Return whether the client is recorded as disconnected, and no grace period for reconnecting is running."""
         return bool(self.ends_ms) and now_ms >= self.expected_until_ms

@@ -23,10 +23,7 @@ if TYPE_CHECKING:
     from forebay.store.mqtt.backlogs.dispatcher import Dispatcher
 
 INTERRUPTIONS = ("RELAY_LOST", "USER_CHANGED", "QUEUE_CRASHED")
-"""The reasons for which the Store ends the connection of an MQTT client that has not failed.
-
-The client is then expected to reconnect.
-"""
+"""Disconnect reasons for which the MQTT client is not at fault, and so is given time to reconnect."""
 
 TIMER_SECONDS = 7200
 """A session gets an expiry timer only when it is due to expire within this many seconds.
@@ -194,7 +191,10 @@ class Sessions:
         return session
 
     def create_offline(self, key: ClientKey, expiry: int, ends_ms: int) -> ClientSession:
-        """Add a persistent session for a client that has none. Raises `MqttError` at the limit."""
+        """Create a persistent, offline session for an MQTT client that has no session yet.
+
+        Raises `MqttError` if there is no memory for a new session.
+        """
         self.prepare(key, clean=False)
         session = self._add(ClientSession(key, secrets.token_hex(8), expiry))
         session.outbox = Outbox(self.dispatcher.log)
@@ -205,7 +205,8 @@ class Sessions:
     def detach(self, session: ClientSession, ending: Ending, relay_works: asyncio.Future[bool] | None) -> None:
         """Take a session offline, because its connection has ended.
 
-        If a mirror pod relayed the connection, `relay_works` is a future for whether that mirror still runs.
+        If the failure of a mirror pod that relayed the connection may be the cause, `relay_works` is a future for
+        whether that mirror still runs. Otherwise it is None.
         """
         session.connection = None
         set_offline(session)

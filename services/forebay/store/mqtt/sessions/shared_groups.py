@@ -1,7 +1,7 @@
 """Implements MQTT shared subscriptions.
 
-Each pair of group name and topic filter has its own queue. The queue outlasts its last subscriber for a short time if
-it has messages, or if that subscriber's session has ended.
+Each pair of group name and topic filter has its own queue. After its last subscriber has left, the queue is kept for a
+short time if it has messages, or if that subscriber's session has ended.
 """
 
 import asyncio
@@ -29,7 +29,10 @@ class SharedGroups:
 
     def __init__(self, context: Context, broker: Broker) -> None:
         self.names: set[str] = set()
-        """The names of the queues of those shared subscriptions that have members."""
+        """The queue names of the active shared subscriptions.
+
+        A shared subscription is active while it has subscribers, or is kept for a grace period in case one returns.
+        """
         self.limits = broker.shared_limits(context)
         self._context = context
         self._broker = broker
@@ -55,9 +58,9 @@ class SharedGroups:
                     self.join(*self._recovered[-1])
 
     def start(self) -> None:
-        """Schedule length limits for the recovered queues of shared subscriptions, and start their timers.
+        """Start the grace period in which clients can reconnect to the shared subscriptions recovered at startup.
 
-        Each queue is kept for the grace period in which its members can reconnect.
+        Each subscription's queue is kept during that period. An update of the queues' length limits is scheduled too.
         """
         self.reconfigure()
         while self._recovered:
@@ -96,9 +99,10 @@ class SharedGroups:
         self._routes_changed()
 
     def leave(self, host: str, shared: Filter) -> None:
-        """Count one member fewer of a shared subscription.
+        """Record that a subscriber has left a shared subscription.
 
-        If its queue has messages, keep it for the grace period, since some clients unsubscribe before a restart.
+        If the subscription's queue has messages, it is kept for the reconnection grace period, because some clients
+        unsubscribe before they restart.
         """
         if self._backlog(queue_name(host, shared)):
             self.keep(host, shared)
@@ -110,7 +114,7 @@ class SharedGroups:
     def _release(self, host: str, shared: Filter) -> None:
         """Count one subscriber fewer for a shared subscription, and delete its queue if none is left.
 
-        A running grace period for reconnecting counts as a subscriber.
+        A running grace period for reconnecting counts as a subscriber. No queue is deleted while the Store shuts down.
         """
         members = self._tree.setdefault(host, shared.pattern, Counter())
         name = queue_name(host, shared)

@@ -60,7 +60,10 @@ class Wills:
         self._wills: dict[ClientKey, _Will] = {}
 
     def last_position(self) -> int:
-        """Return the highest message log position recorded for the will of an interrupted connection, or 0."""
+        """Return the highest message log position at which a client with a retained will was interrupted, or 0.
+
+        The positions come from the stored `WILL_INTERRUPTED` records.
+        """
         return max((position for _, position in WILL_INTERRUPTED.items(self._table)), default=0)
 
     def resume(self, position: int) -> None:
@@ -103,7 +106,8 @@ class Wills:
     def replace(self, client: ClientKey, message: pb.Message | None, delay: int, keep_alive: int) -> None:
         """Store the will message of a client's new connection, and cancel its earlier will, if any.
 
-        Raises `MqttError` at the memory limit.
+        Raises `MqttError` at the memory limit, but only for a will that is larger than both `ALWAYS_ALLOWED_BYTES` and
+        the earlier will.
         """
         value = StoredWill(delay, 0, message.SerializeToString()) if message else None
         previous = WILL.read(self._table, self._wills[client].key) if client in self._wills else None

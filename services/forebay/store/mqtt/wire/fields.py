@@ -156,7 +156,7 @@ class Reader:
         return self.binary() if name in _BINARY else self.text()
 
     def finish(self) -> None:
-        """Check that everything has been read."""
+        """Raise `MqttError` if the packet has unread bytes after its last field."""
         if self.remaining:
             raise malformed(f"{self.remaining} bytes follow the last field")
 

@@ -1,4 +1,4 @@
-"""Discards a PUBLISH packet that is too large as it arrives, and keeps only what its acknowledgement needs."""
+"""Discards an oversized PUBLISH packet while it arrives, and keeps only what is needed to acknowledge it."""
 
 from struct import Struct
 

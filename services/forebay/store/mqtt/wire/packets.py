@@ -39,7 +39,8 @@ _RETURN_CODES = {
 }
 """Maps MQTT 5 reason codes to the CONNACK return codes of MQTT 3.
 
-For an error that is not listed, the connection is closed without a CONNACK.
+`Codec.refusal` reports a few other errors as `SERVER_UNAVAILABLE`. For the rest, the connection is closed without a
+CONNACK.
 """
 _ACK = Struct(">BBH")
 

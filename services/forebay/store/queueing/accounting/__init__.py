@@ -1,1 +1,1 @@
-"""Measures what the running queues take of memory and disk, and keeps their memory within its budgets."""
+"""Measures the memory and disk space that running queues use, and keeps their memory within its limits."""

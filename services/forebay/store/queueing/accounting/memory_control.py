@@ -23,13 +23,13 @@ The alarm clears after the same time without pressure.
 SHRINK_SECONDS = 0.25
 """Minimum seconds between attempts to page out the queues' messages under memory pressure.
 
-An attempt may come earlier if the queues' memory use has grown.
+A full memory check, which runs periodically and after the queues have grown, skips this wait.
 """
 PRESSURE_LAPSE = 4
-"""Factor by which memory reservations for deliveries take longer to expire under memory pressure.
+"""Factor that extends the lifetime of a delivery's memory reservation while memory is under pressure.
 
-A response that its client does not read keeps its reservation until it expires. The longer time lets the Store close
-that client's connection before it sends the next response.
+A response that its client does not read keeps its reservation until the reservation expires. The longer lifetime lets
+the Store close that client's connection before it sends the next response.
 """
 
 
@@ -64,7 +64,10 @@ class MemoryControl:
         """
         self.process = process
         self.problem = ""
-        """The alarm text while memory pressure lasts; empty if there is none."""
+        """The memory alarm's text while the process is close to its memory limit, or else empty.
+
+        It stays empty if the alarm is raised only because of the memory that messages use.
+        """
         self._check_due = check_due
         self._stopped = False
         self._clock = clock
@@ -98,7 +101,7 @@ class MemoryControl:
         return used - max(0, self.queues.uncommitted - self.intake.pinned)
 
     def check_process(self) -> None:
-        """Adjust the memory limits to the real size of the process, and update `problem`.
+        """Adjust the memory limits to the measured size of the process, and update the alarm text in `problem`.
 
         Under memory pressure, publish requests are not read, and deliveries are sent one batch at a time.
         """

@@ -28,9 +28,9 @@ ROTATION = 64
 This lets the message rates of an idle queue decay, which lowers the number of messages that it keeps in memory.
 """
 MANY_QUEUES = 16
-"""Minimum number of queues at which it pays to free each queue's buffers and cached metadata.
+"""Minimum number of queues at which it is worth freeing each queue's buffers and cached metadata.
 
-Paging out messages leaves a little of both in each queue, which adds up only if there are many queues.
+A queue keeps a little of both even after its messages are paged out. That matters only if there are many queues.
 """
 MAX_SHRUNK = 1000
 """Maximum number of queues whose messages are paged out completely in one step.
@@ -38,10 +38,10 @@ MAX_SHRUNK = 1000
 It is limited because the resulting index checkpoints compete with commits for the disk.
 """
 OVERSHOOT, AFTER_TRIMMING = 1.25, 0.75
-"""Two factors of a memory limit that control how memory is freed.
+"""Multiples of a memory limit: the usage at which a memory check frees memory, and the usage that it aims for.
 
-If the message cache exceeds `OVERSHOOT` times its limit, queues are paged out at once. Freeing memory aims at
-`AFTER_TRIMMING` times the limit.
+If the message cache exceeds `OVERSHOOT` times its limit, queues are paged out at once. When a check trims the cache or
+the deduplication state, it aims at `AFTER_TRIMMING` times the limit.
 """
 MIN_PUBLISHER_BYTES = 4096
 """Bytes of deduplication state that every queue may keep."""
@@ -86,9 +86,10 @@ class QueueMemory(NamedTuple):
 
 
 def target_duration(used: int, allowed: int, durations: Sequence[float]) -> float:
-    """Return the seconds of traffic that each queue may keep in memory; inf for no limit.
+    """Return how many seconds' worth of messages, at its current rates, each queue may keep in memory.
 
-    `used` and `allowed` are in bytes. `durations` holds the current `BackingQueue.duration` of each queue.
+    The result is inf if there is no limit. `used` and `allowed` are in bytes. `durations` holds the current
+    `BackingQueue.duration` of each queue.
     """
     ratio = used / allowed
     if ratio < 1:
@@ -100,7 +101,8 @@ def target_duration(used: int, allowed: int, durations: Sequence[float]) -> floa
 def fair_cap(sizes: Sequence[int], total: float) -> int:
     """Return the highest per-item limit that keeps the sum of `sizes` within `total`.
 
-    Each size above the limit counts as the limit.
+    Each size above the limit counts as the limit. If the sum already fits, return the largest size, or 0 if there is
+    none.
     """
     for at, size in enumerate(sorted(sizes)):
         if size * (len(sizes) - at) > total:
@@ -120,7 +122,7 @@ class MemoryMonitor:
         """The last measurement of each running queue, least recently measured first."""
         self._cache = 0
         self.held = 0
-        """Bytes of memory for tracking unacknowledged and delayed messages and waiting dead letters.
+        """Bytes of memory for tracking unacknowledged and delayed messages, waiting dead letters and ordering keys.
 
         It is the total of all queues at the last measurement.
         """
@@ -178,10 +180,11 @@ class MemoryMonitor:
         return self._cache + self.held
 
     def reclaim(self, shares: MemoryShares) -> None:
-        """Page out messages from all queues, including idle ones, if their caches exceed `shares.cache`.
+        """If the caches exceed `shares.cache`, lower the memory targets of all queues, including idle ones.
 
-        The largest queues also drop their cached metadata. If there are fewer than `MANY_QUEUES` queues, this is done
-        only when the memory alarm is near. It is needed then, because the metadata alone could keep the alarm raised.
+        The largest queues are also paged out completely, and drop their cached metadata. With fewer than `MANY_QUEUES`
+        queues, the method does nothing unless the memory alarm is near. It is needed then, because the metadata alone
+        could keep the alarm raised.
         """
         near_alarm = self._cache + self.held > shares.messages * (1 - HYSTERESIS)
         if self._cache > shares.cache and (len(self._used) >= MANY_QUEUES or near_alarm):

@@ -1,1 +1,1 @@
-"""Reading a queue by position, as Spark does."""
+"""Lets a reader, such as Spark, take exclusive use of a queue (a claim) and read it by position (offset)."""

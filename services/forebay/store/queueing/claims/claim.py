@@ -30,11 +30,11 @@ from forebay.store.queueing.queue_core import QueueCore
 log = structlog.stdlib.get_logger(__name__)
 
 OBSERVED_MARK = NOT_A_GAP + b"observed:"
-"""Name prefix of the stored counters of how far readers without an exclusive claim have seen the queue.
+"""Name prefix of the stored counters that record the highest positions reported to non-exclusive readers.
 
-Sequence numbers below such a counter are never reused. The reader that holds the claim has separate counters
-(`RESERVED_MARK`), which reveal to it that the queue was restored from a snapshot. If other readers advanced those
-counters, the restore could go unnoticed.
+Such readers have not claimed the queue. Sequence numbers below such a counter are never reused. The reader that holds
+the claim has separate counters (`RESERVED_MARK`), which reveal to it that the queue was restored from a snapshot. If
+other readers advanced those counters, the restore could go unnoticed.
 """
 USER_MARK = NOT_A_GAP + b"user:"
 """Name prefix of the stored counter that records which user has claimed the queue as its only consumer.
@@ -70,9 +70,10 @@ class Offer(NamedTuple):
 
 
 class QueueClaim:
-    """A reader's sole right to consume one queue, which it reads by position.
+    """Manages the claim on one queue: the sole right of one reader, such as Spark, to consume it by position.
 
-    It is stored in the queue's named counters (marks), so a change is durable and replicated with the next commit.
+    The claim is stored in the queue's named counters (marks), so a change becomes durable and is replicated with the
+    next commit.
     """
 
     def __init__(self, core: QueueCore, on_change: Callable[[], None]) -> None:
@@ -147,10 +148,11 @@ class QueueClaim:
         return any(map(self._occupied, self._earlier))
 
     def note_overflow(self, runs: Sequence[Run]) -> None:
-        """Record that a length limit has dropped these messages, so that a reader sees them as lost.
+        """Record that a length limit has dropped these messages, so that a reader by position sees them as lost.
 
-        Their positions are removed from the ranges that may hold transient messages. After a restart, an empty position
-        in those ranges counts as expired, which would hide the loss.
+        The queue tracks the ranges of positions that may hold transient messages. After a restart, an empty position in
+        those ranges counts as expired, which would hide the loss. The dropped positions are therefore removed from the
+        ranges.
         """
         for run in runs if self._backlog.ranges else ():
             self._backlog.forget_before(self._base(run.level) + run.last + 1)
@@ -241,9 +243,10 @@ class QueueClaim:
         return Offer(self._incarnation.get(), ends, list(reserved), period)
 
     def _raise(self, limits: list[int], prefix: bytes, ends: Sequence[int]) -> int:
-        """Raise each priority level's value in `limits` to at least its value in `ends`, and store the changes.
+        """Advance the stored counters that keep a queue's sequence numbers from being reused.
 
-        The values are sequence numbers below which none may be reused. Returns the sum of the increases.
+        `limits` has one counter per priority level, stored under the name prefix `prefix`. Each is raised to at least
+        that level's value in `ends`. Returns the sum of the increases.
         """
         before = sum(limits)
         for priority, end in enumerate(ends):
@@ -322,7 +325,8 @@ class QueueClaim:
     async def read(self, request: pb.ReadRangeRequest) -> bytes:
         """Return a serialized `ReadRangeResponse` with the first messages in the requested range of positions.
 
-        It has as many messages as fit the size limit. The first message is included even if it is larger.
+        The response is limited in size and in its number of messages. The first message is included even if it exceeds
+        the size limit.
         """
         self._check_supported()
         spec, backing = self._core.spec, self._core.backing
@@ -389,7 +393,7 @@ class QueueClaim:
     def get_incarnation(self) -> str:
         """Return the ID that changes whenever the queue's positions may be reused (its incarnation).
 
-        If the ID is new, request a commit to make it durable.
+        Also request a commit, because the ID may be new and not yet durable.
         """
         incarnation = self._incarnation.get()
         self._core.request_commit()

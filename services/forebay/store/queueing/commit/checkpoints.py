@@ -11,7 +11,10 @@ from forebay.store.queueing.commit.participant import CommitParticipant
 
 
 class Checkpoints:
-    """Runs checkpoints, at most one per queue at a time. `on_finished` receives the queue, and the error if any."""
+    """Runs the queues' checkpoints in the background, at most one per queue at a time.
+
+    When one finishes, `on_finished` is called with the queue and with the error, if any.
+    """
 
     def __init__(
         self, pool: Executor, clock: Clock, on_finished: Callable[[CommitParticipant, Exception | None], None]

@@ -1,4 +1,7 @@
-"""Message bodies that go to the message store, not into a queue index, and await a commit."""
+"""Tracks the message bodies that the next commit must write to the message store.
+
+Bodies that are stored inside a queue's index are not tracked here.
+"""
 
 from collections.abc import Sequence
 

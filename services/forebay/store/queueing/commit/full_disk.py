@@ -43,7 +43,7 @@ class FullDisk:
         self._retry: asyncio.Task[None] | None = None
 
     def report(self, error: DiskFullError) -> None:
-        """Record that a write did not fit."""
+        """Record that a write has failed because the disk is full."""
         if not self.problem:
             log.warning("disk full; publishers are blocked", problem=str(error))
             self._on_change(str(error))

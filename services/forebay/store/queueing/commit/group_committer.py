@@ -31,7 +31,10 @@ class Followers(Protocol):
 
     @property
     def store_moves(self) -> bool:
-        """Whether all mirrors can store a transfer between queues in one record, with its removals and arrivals."""
+        """Whether every mirror can store an atomic transfer of messages between queues as one record.
+
+        The record has both the removals from the source queues and the additions to the target queues.
+        """
         ...
 
     def ship(self, puts: Sequence[Put]) -> None:
@@ -118,7 +121,10 @@ class GroupCommitter:
         self._schedule.request()
 
     def is_held_up(self, participant: CommitParticipant) -> bool:
-        """Return whether a queue's changes wait for disk space, or it is in an uncommitted transfer between queues."""
+        """Return whether a queue's changes wait for disk space, or the queue is part of an uncommitted transfer.
+
+        A transfer (`Move`) atomically moves messages between queues.
+        """
         moving = any(participant in move.targets or participant in move.sources for move in self.moves.pending)
         return moving or self._full_disk.must_wait(participant)
 
@@ -218,7 +224,7 @@ class GroupCommitter:
         return batches
 
     def _confirm(self, outcome: Outcome, moves: Sequence[Move]) -> None:
-        """Notify those who wait for the written changes, then deliver the new messages."""
+        """Report a commit's written changes to the queues and to their waiters, then deliver the new messages."""
         whole, removals, _ = outcome
         filled = []
         for participant, batch in whole:

@@ -32,14 +32,16 @@ class Move:
         self.sources: dict[CommitParticipant, None] = {}
         self.removals: list[tuple[LoggedIndex, range]] = []
         self.atomic = True
-        """Whether all messages that this transfer adds to queues are in its one write-ahead log record.
+        """Whether a single write-ahead log record covers all messages that this transfer adds to durable queues.
 
-        If not, the source queues must keep their messages until the target queues have confirmed them.
+        It is False if a durable target queue does not use the log, or if a message of a transaction was refused. The
+        source queues must then keep their messages until the target queues have confirmed them.
         """
         self.stores_removals = True
-        """Whether this transfer's log record also removes all its messages from their source queues.
+        """Whether this transfer's write-ahead log record also removes its messages from their source queues.
 
-        That must hold on every replica. If it does not, the next commit of the source queues stores the removals.
+        It is true only if that holds for all of the messages, on every replica. Otherwise, the next commit of the
+        source queues stores the removals.
         """
         self.logged = False
         self._callbacks: list[tuple[CommitParticipant, Callable[[], None]]] = []

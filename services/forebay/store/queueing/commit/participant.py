@@ -1,4 +1,4 @@
-"""What a group commit needs from a queue."""
+"""Defines the interface that a queue implements to take part in group commits."""
 
 from collections.abc import Sequence
 from typing import Protocol
@@ -62,7 +62,10 @@ class CommitParticipant(Protocol):
         ...
 
     def crash(self, error: Exception) -> None:
-        """Handle a write or checkpoint error that is not a disk failure."""
+        """Crash this queue after an unexpected error, for example in its write or checkpoint.
+
+        The committer does not call it for a full or failed disk.
+        """
         ...
 
     @property
@@ -80,7 +83,7 @@ class CommitParticipant(Protocol):
         ...
 
     def checkpoint(self) -> None:
-        """Compact the journal. Blocks, and may raise."""
+        """Compact the queue's on-disk journal of changes. It blocks, and may raise an exception."""
         ...
 
 

@@ -12,7 +12,7 @@ LAZY_COMMIT_SECONDS = 0.01
 The delay lets several changes share one commit.
 """
 SETTLEMENT_SECONDS = 0.003
-"""Maximum seconds that a commit is delayed if a consumer waits for it to confirm an ack or a rejection."""
+"""Maximum seconds to delay the commit of an ack or rejection if its consumer waits for a confirmation."""
 
 
 class CommitSchedule:

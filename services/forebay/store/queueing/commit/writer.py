@@ -205,10 +205,10 @@ class CommitWriter:
 
 
 def _affected(moves: Sequence[Move], mode: type[JournalPosition]) -> list[CommitParticipant]:
-    """Return the queues whose writes must wait, because moving these messages between queues found the disk full.
+    """Return the queues whose writes must wait because the disk was too full for the transfers in `moves`.
 
-    Normally those are the target queues. If the write only removed the messages from their source queues, they are the
-    source queues.
+    Normally those are the queues that receive the messages. If the write had only the removals from the source queues,
+    they are those source queues that use the write-ahead log.
     """
     if mode is Removals:
         return [queue for move in moves for queue in move.sources if queue.logged]

@@ -17,8 +17,8 @@ The diagram shows the states of a dead letter. Its queue sends dead letters in o
                           WAIT_FOR_ROOM
 
 In every state, the message stays in its source queue, like an unacknowledged one. It is normally removed from there in
-the same atomic commit that adds it to its targets. If a target does not use the write-ahead log, or no target is
-durable, it is instead removed after the targets have confirmed it.
+the same atomic commit that adds it to its targets. If a durable target does not use the write-ahead log, or no target
+uses it, the message is instead removed after the targets have confirmed it.
 
 The module `decision` has the rules, and `forwarder` applies them for the whole Store. For each queue, `publisher` sends
 the dead letters and removes them, and `waiting` keeps those that cannot be sent yet. Delayed messages are forwarded in

@@ -1,4 +1,4 @@
-"""Decides what happens to a dead letter, from what its targets answer. No I/O."""
+"""Decides what happens to a dead letter, based on whether its target queues accept it. No I/O."""
 
 from collections.abc import Container, Iterable, Sequence
 from enum import Enum, auto
@@ -33,14 +33,17 @@ class Outcome(Enum):
     This happens to a new message that a full queue has refused and no dead-letter target has accepted.
     """
     WAIT_IN_LINE = auto()
-    """The dead letter waits at the front, and holds up the later dead letters of its queue."""
+    """The dead letter waits in its queue's ordered list of dead letters to send, and later ones may not overtake it."""
     WAIT_FOR_ROOM = auto()
     """The dead letter waits and is retried, because a target queue is full or has crashed."""
     WAIT_FOR_ROUTE = auto()
     DROP_CYCLING = auto()
     DROP_ABANDONED = auto()
     DROP_UNWANTED = auto()
-    """The message is dropped, because it is a delayed message whose queues have been deleted."""
+    """The message is dropped, because it is a delayed message that has no target queue when it is due.
+
+    This does not happen to a message that was meant for a StoreQueue, which waits for a route instead.
+    """
 
 
 WAITING = (Outcome.WAIT_IN_LINE, Outcome.WAIT_FOR_ROOM, Outcome.WAIT_FOR_ROUTE)
@@ -49,14 +52,20 @@ WAITING = (Outcome.WAIT_IN_LINE, Outcome.WAIT_FOR_ROOM, Outcome.WAIT_FOR_ROUTE)
 No target queue gets it meanwhile, because each retry would give that queue another copy.
 """
 STAYING = (*WAITING, Outcome.RETURN)
-"""The outcomes in which a dead letter is not forwarded: it waits for a retry, or its publisher is refused."""
+"""The outcomes in which a dead letter is neither forwarded nor dropped.
+
+It waits for a retry, or its publisher is refused.
+"""
 
 
 class Strategy(Enum):
     """Which target queues must accept a dead letter."""
 
     ANY_TARGET = auto()
-    """It is enough if one target queue accepts the dead letter. This implements the strategy `AtMostOnce`."""
+    """A dead letter is delivered to the target queues that accept it, without waiting for the others.
+
+    This implements the strategy `AtMostOnce`.
+    """
     ALL_TARGETS = auto()
     """Every target queue must accept the dead letter. It implements the dead-letter strategy `AtLeastOnce`."""
     ALL_IN_ORDER = auto()
@@ -90,7 +99,10 @@ class Answers(NamedTuple):
     cycles: bool = False
     """Whether the dead letter would form a cycle in every one of its target queues."""
     taken: bool = False
-    """Whether some target queue keeps the dead letter, or has forwarded it to its own dead-letter target."""
+    """Whether some target queue has accepted the dead letter, or forwarded it to its own dead-letter target.
+
+    Acceptance by the internal queue for MQTT subscribers does not count.
+    """
     refusals: Sequence[Refusal] = ()
     disposable: bool = False
     """Whether the message is dropped, instead of waiting for a route, if it has no target queue.
@@ -165,6 +177,6 @@ def collect_answers(
 def _serves_mqtt_subscribers(queue: QueueSpec) -> bool:
     """Return whether this is an internal queue that holds messages for MQTT subscribers.
 
-    A dead letter that only such a queue accepts does not count as delivered.
+    With the strategy `AtMostOnce`, a dead letter that only such a queue accepts does not count as delivered.
     """
     return queue.internal and not queue.delays

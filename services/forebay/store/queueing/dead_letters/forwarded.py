@@ -13,7 +13,7 @@ class Forwarded:
     """The result of sending a batch of dead letters, with one outcome for each of them.
 
     The outcomes are final only after the commit. If a target queue crashes before then, its dead letters are marked for
-    a retry.
+    a retry, unless they are transferred in one atomic commit (`is_moved`).
     """
 
     def __init__(self, outcomes: list[Outcome], problem: str = "", wait: Outcome = Outcome.WAIT_IN_LINE) -> None:
@@ -30,7 +30,7 @@ class Forwarded:
         self.is_moved = False
         """Whether the dead letters leave their source queue in the same atomic commit in which they arrive."""
         self.wait = wait
-        """The outcome, a kind of retry, to give the dead letters whose target queue crashes before the commit."""
+        """The retry outcome that a dead letter is given if its target queue crashes before the commit."""
 
     def positions(self, *outcomes: Outcome) -> list[int]:
         """Return the positions in the batch of the dead letters that have one of these outcomes."""
@@ -43,10 +43,10 @@ class Forwarded:
         return [at for at, outcome in enumerate(self.outcomes) if outcome not in STAYING]
 
     def join(self, move: Move) -> bool:
-        """Record and return whether the source queue must remove these dead letters as part of `move`.
+        """Return whether the source queue must remove these dead letters within the atomic transfer `move`.
 
-        `move` is the atomic commit that adds them to their target queues. If it removes them from the source too, a
-        crash cannot leave them in both places.
+        The result is also stored in `is_moved`. `move` adds the dead letters to their target queues. If it also removes
+        them from the source queue, a crash cannot leave them in both places.
         """
         self.is_moved = bool(move.targets) and move.atomic
         return self.is_moved

@@ -112,12 +112,16 @@ class LetterForwarder:
         self.reconfiguring = True
         """Whether a configuration is being applied. Dead letters wait meanwhile, since they could miss a target."""
         self.loading = False
-        """Whether the queues and exchanges that clients have declared are still being loaded from disk.
+        """Whether the Store is still loading its declared queues and exchanges, or applying its StoreImports, at a
+        start.
 
-        No dead letter is forwarded until then.
+        No dead letter is forwarded until it has finished.
         """
         self.prepare_set_aside: Callable[[str], bool] = lambda _: False
-        """Function that starts creating a queue for undeliverable dead letters, and returns whether to wait for it."""
+        """Function that starts creating the named queue for undeliverable dead letters.
+
+        It returns whether dead letters should wait for that creation to finish.
+        """
         self._router = router
         self._now_ms = now_ms
 
@@ -138,9 +142,9 @@ class LetterForwarder:
         return self._carry_out(source, kind, strategy, letters, targets)
 
     def resend(self, queue: QueueSpec, source: str, letters: Sequence[pb.Message]) -> Forwarded:
-        """Resend undeliverable dead letters that were kept in `queue`.
+        """Try again to forward `letters`, undeliverable dead letters that were kept in `queue`.
 
-        A non-empty `source` selects those from one queue.
+        If `source` is not empty, only the dead letters that came from the queue of that name are forwarded.
         """
         targets = [self._route_again(dead) if source in ("", dead.deaths[0].queue) else () for dead in letters]
         return self._carry_out(queue, "resent", Strategy.ANY_TARGET, letters, targets)

@@ -24,9 +24,10 @@ BATCH_BYTES = 1 << 20
 A larger message is forwarded alone.
 """
 MAX_REJECTIONS = 1000
-"""Maximum number of consumer rejections for which one list of waiting dead letters reports completion.
+"""Maximum number of consumer rejections that one list of waiting dead letters keeps track of.
 
-Beyond this limit, a consumer is told that dead-lettering has to wait, but is not told when it has finished.
+A tracked rejection is confirmed to its consumer when the dead-lettering finishes. Beyond this limit, the consumer is
+only told that dead-lettering has to wait.
 """
 _RECORD = Struct("=BBHIQ")
 
@@ -38,7 +39,7 @@ class Rejection(CommitWaiter, Protocol):
     """
 
     def defer(self) -> None:
-        """Report that the dead-letter target does not accept the rejected messages for now."""
+        """Report that the dead-lettering of the rejected messages cannot complete for now."""
         ...
 
 

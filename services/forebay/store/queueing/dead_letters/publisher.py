@@ -1,4 +1,4 @@
-"""Sends the dead letters of one queue, and removes those that have left it."""
+"""Forwards one queue's dead letters to their targets, and then removes them from that queue."""
 
 import asyncio
 from collections.abc import Callable, Mapping, Sequence, Set
@@ -84,7 +84,7 @@ class DeadLetterPublisher:
         self._warnings: dict[str, ThrottledLog] = {}
 
     async def recover(self) -> None:
-        """At the queue's start, find the messages that awaited dead-lettering, and queue them again."""
+        """When the queue starts, find its messages that awaited dead-lettering, and schedule them to be forwarded."""
         self._rejections.restore_waiting()
         async for run, reason in self._rejections.recover():
             if reason == deaths.EXPIRED:
@@ -94,10 +94,10 @@ class DeadLetterPublisher:
             self._waiting.add_recovered(LetterBatch(span, cause) for span in _parts(run))
 
     def discard(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
-        """Dead-letter messages that were taken from the queue, or remove them if it has no dead-letter target.
+        """Dead-letter messages that were taken from the queue, or delete them if it has no dead-letter target.
 
-        Even without a target, messages that may already have awaited dead-lettering remain dead letters, unless
-        `reason` is a rejection.
+        There is one exception to the deletion. Messages that may already have been waiting to be dead-lettered are kept
+        as dead letters, unless `reason` is a rejection.
         """
         core = self._core
         if not core.spec.has_dead_letter_target:
@@ -228,10 +228,11 @@ class DeadLetterPublisher:
         forwarded.when_final(lambda: self._guarded(lambda: self._finish(batch, leaving, size, forwarded)))
 
     def _finish(self, batch: LetterBatch, sent: Mapping[int, int], size: int, forwarded: Forwarded) -> None:
-        """Remove a sent batch of dead letters from their source queue, once their outcomes are final.
+        """Finish a sent batch of dead letters, once their outcomes are final.
 
-        Dead letters that a target queue lost in a crash are kept for a retry instead. `sent` maps positions in the
-        batch to the messages' sequence numbers.
+        They are removed from their source queue, unless an atomic transfer does that. Dead letters that a target queue
+        lost in a crash are kept for a retry instead. `sent` maps positions in the batch to the messages' sequence
+        numbers.
         """
         self._in_flight -= 1
         self._in_flight_bytes -= size

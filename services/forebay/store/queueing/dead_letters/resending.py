@@ -1,4 +1,7 @@
-"""Resends messages from a queue of undeliverable dead letters. Those that still find no target return to its end."""
+"""Resends the messages in a queue of undeliverable dead letters.
+
+A message that still reaches no target goes to the back of that queue.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence

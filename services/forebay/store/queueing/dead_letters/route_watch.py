@@ -14,14 +14,15 @@ from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 MAX_PROBES = 64
 """Maximum number of routing keys of unroutable dead letters that are remembered and checked for a route."""
 QUIET_SECONDS = 1.0
-"""Minimum seconds between checks of whether a queue's unroutable dead letters now have a route.
+"""Minimum seconds between routine checks of whether a queue's unroutable dead letters now have a route.
 
-It limits the work of an idle queue if exchanges or bindings change often.
+It limits the work of an idle queue if exchanges or bindings change often. `RouteWatch.hurry` skips the wait.
 """
 SCAN_SECONDS = 0.001
-"""Seconds of pause, per unroutable dead letter, between two scans that read them all to look for a route.
+"""Seconds per unroutable dead letter to pause between two scans that look for new routes.
 
-The pause grows with their number, which keeps the scans to a few percent of the time.
+A scan reads all of a queue's unroutable dead letters. The pause grows with their number, so that scanning takes only a
+few percent of the time.
 """
 
 
@@ -35,12 +36,16 @@ class RouteWatch:
         self._topology = topology
         self._wake = wake
         self._probes: dict[tuple[str, str], tuple[str, ...]] = {}
-        """The target queues that each (exchange, routing key) had when its dead letters were undeliverable.
+        """The routing result for each (exchange, routing key) pair of the unroutable dead letters.
 
-        A different result later means that they may now be deliverable.
+        It is recorded when the pair is first seen. A different result later means that its dead letters may now be
+        deliverable.
         """
         self._uncertain: set[str] = set()
-        """The exchanges of the unroutable dead letters whose routing keys alone cannot reveal a new route."""
+        """The exchanges for which checking the remembered routing keys is not enough to detect a new route.
+
+        The unroutable dead letters for these exchanges must be read and routed again to find out.
+        """
         self._changed = False
         self._has_chance = False
         self._check_at = 0.0
@@ -63,7 +68,7 @@ class RouteWatch:
 
     @property
     def due_at(self) -> float | None:
-        """The monotonic time at which to check whether undeliverable dead letters now have a route.
+        """The monotonic time at which to check whether unroutable dead letters now have a route.
 
         It is None if no check is needed. The check is `should_retry`.
         """
@@ -79,9 +84,11 @@ class RouteWatch:
         self._check_at = 0.0
 
     def should_retry(self, now: float, letters: int) -> bool:
-        """Return whether the queue's unroutable dead letters may have a target queue now.
+        """Return whether to retry the queue's unroutable dead letters now, because they may have a target queue.
 
-        If so, stop watching their routes. The caller must pass any that are still unroutable to `add` again.
+        Checks and retries are rate-limited, and `letters`, the number of these dead letters, lengthens the pause
+        between full scans. If the result is True, their routes are no longer watched. The caller must pass any that are
+        still unroutable to `add` again.
         """
         found = False
         if self._changed and now >= self._check_at:

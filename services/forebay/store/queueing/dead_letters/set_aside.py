@@ -9,7 +9,7 @@ from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
 
 SET_ASIDE = "amq.set-aside"
-"""Name of each virtual host's queue for dead letters that no target took. It keeps them while there is space."""
+"""Name of each virtual host's queue for undeliverable dead letters that may be dropped to free disk space."""
 KEPT = "amq.set-aside.kept"
 """Name of each virtual host's queue for undeliverable dead letters that must not be lost. It drops none."""
 NO_EXCHANGE = "amq.none"
@@ -25,9 +25,9 @@ def is_set_aside_queue(name: str) -> bool:
 
 
 def queue_for(source: QueueSpec, *, refused: bool) -> str:
-    """Return the queue that keeps the undeliverable dead letters of `source`.
+    """Return the name of the queue in which to store the undeliverable dead letters of the queue `source`.
 
-    `refused` says whether a target has refused any of them.
+    `refused` says whether a target queue has refused any of them.
     """
     if source.sets_aside:
         return source.name

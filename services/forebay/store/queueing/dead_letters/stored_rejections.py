@@ -74,9 +74,10 @@ class StoredRejections:
         self._waiting: dict[int, int] = {}
 
     def add_waiting(self, span: Span) -> None:
-        """Record on disk that these messages are waiting to be dead-lettered, so that a restart can find them.
+        """Record on disk that these messages are waiting to be dead-lettered.
 
-        Nothing is recorded for a non-durable queue or for the queue of delayed messages.
+        After a restart, they are then not simply deleted if the queue has lost its dead-letter target. Nothing is
+        recorded for a non-durable queue or for the queue of delayed messages.
         """
         core = self._core
         if core.spec.durable and not core.spec.delays and span.first + span.count > self._waiting.get(span.level, 0):
@@ -107,7 +108,8 @@ class StoredRejections:
     def add(self, span: Span, reason: Reason) -> None:
         """Record on disk why these messages became dead letters, so that a restart does not deliver them again.
 
-        This is done for rejected messages, and for some other reasons if the queue has an ordering key.
+        This is done for rejected messages, and for some other reasons if the queue has an ordering key. The queue must
+        be durable and use the built-in storage.
         """
         core = self._core
         is_needed = reason == REJECTED or (reason in MARKS and core.spec.ordering_key)

@@ -22,12 +22,12 @@ LINE_BACKOFF = BackoffSettings(first=0.02, max_delay=1.0, jitter=0)
 REFUSED_BACKOFF = BackoffSettings(first=0.02, max_delay=30.0, jitter=0)
 RETRIED_TOGETHER = 1000
 TURN_SECONDS = 1.0
-"""Seconds between two groups of retries of refused dead letters.
+"""Seconds between batches when dead letters that a target queue has refused are retried.
 
-If more than `RETRIED_TOGETHER` dead letters are due for a retry, they are sent in several groups.
+If more than `RETRIED_TOGETHER` dead letters are due for a retry, they are sent in several batches.
 """
 MAX_LOADED = 4000
-"""Maximum number of dead letters that are read at once to be evicted or purged."""
+"""Approximate maximum number of dead letters that are read at once to be evicted or purged."""
 _RANDOM = Random()  # noqa: S311 - for jitter
 
 
@@ -44,8 +44,8 @@ class WaitingLetters:
     ) -> None:
         """Create the empty lists of one queue's dead letters that wait to be forwarded.
 
-        `on_recorded` is called with dead letters that have to wait. By then, a restart would no longer deliver them to
-        consumers.
+        `on_recorded` is called with dead letters that have to wait, after they have been passed to `rejections`, which
+        records them for a restart.
         """
         self.head: deque[LetterBatch] = deque()
         self.unrouted = ParkedLetters(core)
@@ -134,7 +134,7 @@ class WaitingLetters:
         self._park(self.unrouted, batches)
 
     def defer_rejections(self) -> None:
-        """Tell the consumers that rejected these messages that dead-lettering them has to wait."""
+        """Tell the consumers whose rejected messages are in the send list that dead-lettering them has to wait."""
         self._tail.defer_rejections()
         for batch in self.head:
             batch.cause.defer()

@@ -17,9 +17,10 @@ FIRST_SECONDS, MAX_SECONDS = 1.0, 300.0
 """The first and the maximum retry delay in seconds. The delay doubles with each failed delivery."""
 MAX_DOUBLINGS = 32
 SPARED_ENDS = 2
-"""Number of times that a message is redelivered without delay after its consumer has disconnected.
+"""Number of deliveries of a message that may end in a consumer's disconnection without causing a delay.
 
-This keeps the message order when a consumer merely restarts. Later redeliveries are delayed.
+These are the message's first deliveries. Redelivering it at once keeps the message order when a consumer merely
+restarts. Later redeliveries are delayed.
 """
 MAX_SUSPECTS = 1000
 
@@ -49,9 +50,9 @@ class Backoff:
         self._yields_until = -inf
         self._released_at = inf
         self._turn_end = -1
-        """The queue's total number of deliveries once the most recently requeued retries have been delivered.
+        """The value that the queue's delivery counter will reach when the last requeued retries have been delivered.
 
-        Further retries wait until the total exceeds this value, so that another message is delivered in between.
+        Further retries wait until the counter exceeds this value, so that another message is delivered in between.
         """
 
     def suspect(self, span: Span, earlier_deliveries: int) -> None:
@@ -85,6 +86,6 @@ class Backoff:
     def note_failed_retry(self, now: float) -> None:
         """Pause retries after one has failed, for as long as has passed since the last retries were requeued.
 
-        Otherwise messages that fail slowly would take all of the consumers' time.
+        Otherwise messages that fail slowly would take all of the consumers' time. The pause is at most `MAX_SECONDS`.
         """
         self._yields_until = max(self._yields_until, now + min(now - self._released_at, MAX_SECONDS))

@@ -1,4 +1,4 @@
-"""Describes the ordering keys that have held up their messages longest. No I/O."""
+"""Lists the ordering keys that have blocked later messages for the longest time. No I/O."""
 
 from collections.abc import Iterable
 from heapq import nsmallest

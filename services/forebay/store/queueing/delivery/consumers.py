@@ -34,7 +34,10 @@ if TYPE_CHECKING:
 MAX_BATCH_MESSAGES = 200
 """Maximum number of messages that a consumer receives before the next one is served."""
 MAX_BATCH_BYTES = 256 * 1024
-"""Maximum size in bytes of one batch of deliveries. A larger message is sent alone."""
+"""Normal maximum size in bytes of one batch of deliveries. A larger message is sent alone.
+
+`SOLE_CONSUMER_TURNS` raises the limit for a queue's only active consumer.
+"""
 SOLE_CONSUMER_TURNS = 4
 """Factor by which the maximum size of a delivery batch is raised for a queue's only active consumer."""
 MAX_OUTSTANDING = 65_535
@@ -45,7 +48,7 @@ SENDING_SECONDS = 1.0
 During this time, the consumer's free capacity still counts as demand.
 """
 LOAD_WEIGHT = 1 << 40
-"""Factor for a consumer's unsettled deliveries in the sort key that decides who is served next.
+"""Weight of a consumer's load (its unsettled deliveries) in the sort key that picks the next one to serve.
 
 It is so large that the less loaded consumer always comes first, however long another has waited. It applies only to
 queues with an ordering key.
@@ -173,9 +176,10 @@ class Consumer:
         They are listed until the consumer has been told of this delay.
         """
         self.unreported: list[range] | None = None
-        """The acknowledged delivery numbers that are confirmed to the consumer only when it asks.
+        """The delivery numbers that the consumer has acknowledged, and for which it has had no confirmation yet.
 
-        It is None if the consumer gets an automatic report for each acknowledgement.
+        The list is used only if the consumer has turned off automatic confirmations, and is None otherwise. The
+        confirmations are sent when the consumer asks for them or leaves, or when too many have accumulated.
         """
         self.shared = shared
         self.backoff = False
@@ -192,9 +196,11 @@ class Consumer:
         Its deliveries then do not count as failed if it holds them for long or disconnects.
         """
         self.resuming = False
-        """Whether this consumer is being replaced because its client has reconnected on a new stream.
+        """Whether a broken stream of this consumer does not count as a failed delivery.
 
-        The client has not crashed, so closing this consumer does not count as a failed delivery.
+        It is set if the client is still processing messages from an earlier stream, or has reconnected on a new one. It
+        is also set once a disconnected consumer's oldest delivery has been requeued early, so that only one delivery
+        fails.
         """
         self.worker_id = b""  # Empty unless it has asked for reservations.
         self.job_report: pb.JobReport | None = None  # What it has yet to learn about the jobs that it has named.
@@ -248,7 +254,7 @@ class Consumer:
 
     @property
     def lacks_credit(self) -> bool:
-        """Whether only a lack of credit keeps the consumer from getting messages."""
+        """Whether the consumer is active and below its own prefetch limit, but has run out of credit."""
         has_room = self.active and not self.left and self.outstanding.count < self.prefetch
         return has_room and (self.credit <= 0 or self.credit_bytes <= 0)
 
@@ -348,9 +354,10 @@ class ConsumerSet:
         """
         self._order = count()
         self.former_shares: FormerShares | None = None
-        """The remembered limits on unsettled deliveries of consumers that have left the queue, by connection.
+        """The delivery limits of consumers that have left, kept so that a new one on the same connection inherits them.
 
-        Only a queue with an ordering key has such limits; otherwise this is None.
+        These are the adaptive limits on unsettled deliveries (`KeyShare`). Only a queue with an ordering key has them;
+        otherwise this is None.
         """
         self._is_bounded = False
         self._sending: dict[int, dict[Consumer, float]] = {}
@@ -377,7 +384,7 @@ class ConsumerSet:
             raise FailedPreconditionError(problem, reason="EXCLUSIVE")
 
     def add(self, consumer: Consumer) -> None:
-        """Add a consumer. Raises like `check`."""
+        """Add a consumer. Raises `FailedPreconditionError` on a conflict over exclusive access."""
         self.check(exclusive=consumer.exclusive)
         self._all[consumer] = None
         self._equip(consumer)
@@ -485,7 +492,7 @@ class ConsumerSet:
         self._drop_outdated()
 
     def refresh(self, consumer: Consumer) -> None:
-        """Note that a consumer may have gained capacity."""
+        """Check again whether a consumer can take messages, because it may have gained credit or prefetch capacity."""
         if consumer is self._yielding and not consumer.outstanding.count:
             self._activate_next()
         if consumer not in self._waiting:
@@ -520,7 +527,7 @@ class ConsumerSet:
         return None
 
     def count_able(self, priority: int) -> int:
-        """Return how many consumers of the given `priority` are waiting for messages and have room for them."""
+        """Return how many consumers of this `priority` are waiting for messages and had room when last checked."""
         return self._able_by_priority[priority]
 
     def rotate(self, consumer: Consumer) -> None:
@@ -592,7 +599,7 @@ class ConsumerSet:
 
 
 HALF_LIFE = 5.0
-"""Half-life of the consumer capacity average, in seconds."""
+"""Half-life in seconds of `ConsumerCapacity`, the moving average of how often consumers can take a message."""
 
 
 class ConsumerCapacity:
@@ -605,7 +612,7 @@ class ConsumerCapacity:
         self._fraction = 0.0
 
     def record(self, available: bool) -> None:
-        """Record whether a consumer can accept a message from now on."""
+        """Record that, from now on, some consumer can accept a message (`available`), or that none can."""
         if available != self.available:
             self._fraction = self.fraction()
             self._since = self._clock.monotonic()

@@ -66,10 +66,10 @@ MAX_UNREPORTED = 256
 They are then reported anyway.
 """
 KEY_BACKLOG_FACTOR = 4
-"""Threshold at which a queue keeps delivering although it has exceeded its memory limit.
+"""Memory ratio above which a queue with an ordering key keeps delivering despite exceeding its memory limit.
 
-That happens if the messages that wait for their ordering key use over this many times as much memory as the
-unacknowledged messages.
+The ratio compares the memory for the messages that wait for their ordering key with that for the unacknowledged
+messages.
 """
 _UNNUMBERED = 1 << 62
 """Placeholder sequence number for messages that go straight to a consumer without being enqueued.
@@ -87,7 +87,10 @@ class SettlementWaiter:
     deferred: bool = False
 
     def defer(self) -> None:
-        """Tell the consumer that this settlement cannot complete yet, so that its stream need not wait."""
+        """Tell the consumer that its rejection cannot complete yet, because the dead-lettering has to wait.
+
+        The consumer's stream then need not wait for this settlement.
+        """
         if not self.deferred:
             self.deferred = True
             self.consumer.unsettled -= 1
@@ -100,7 +103,10 @@ class SettlementWaiter:
         self.consumer.record_settled(self.numbers)
 
     def failed(self, reason: str) -> None:
-        """See `CommitWaiter`. The consumer is notified of the crash separately."""
+        """Do nothing when the commit fails, because the consumer is told of the queue's crash separately.
+
+        See `CommitWaiter`.
+        """
 
 
 @dataclass(slots=True)
@@ -160,9 +166,10 @@ class DeliveryDispatcher:
         time comes first.
         """
         self._review_at: float | None = None
-        """Monotonic time at which to dispatch messages and enforce the length limit again, or None.
+        """The monotonic time of a fallback run that dispatches messages and enforces the length limit, or None.
 
-        It is set when the queue keeps messages for a consumer that is expected to ask for them, in case it never does.
+        It is set when the queue keeps messages for a consumer that is expected to ask for them, in case that consumer
+        never does.
         """
         self.limited = False
         """Whether deliveries are restricted, because unacknowledged or delayed messages use too much memory."""
@@ -188,16 +195,17 @@ class DeliveryDispatcher:
         self._uncertain_below: Sequence[int] = ()
 
     def restore(self, *, crashed: bool, epoch: int) -> None:
-        """At the queue's start, determine which messages may have been delivered without it being recorded."""
+        """When the queue starts, determine which messages may have had deliveries that a crash left unrecorded."""
         self._uncertain_below = restore_bounds(self._core.backing, crashed=crashed, epoch=epoch)
         self.reservations.unowned.restore(self._uncertain_below)
         if self._uncertain_below or epoch:
             self._core.request_lazy_commit()
 
     def record_handover(self, epoch: int) -> None:
-        """Store, with the queue, that this primary has stopped delivering in an orderly handover.
+        """Record in the queue's index that this primary has stopped delivering, before it hands over to a mirror.
 
-        The next primary can then trust the delivery counts. No more deliveries may follow.
+        The next primary can then trust the delivery counts. No more deliveries may follow. Nothing is recorded for a
+        queue that is empty or not durable.
         """
         core = self._core
         if core.spec.durable and (len(core.backing) or core.uncommitted or core.backing.unacked):
@@ -324,7 +332,10 @@ class DeliveryDispatcher:
         self.serve()
 
     def _note_resumed(self, job: NamedJob, message: Run) -> None:
-        """Continue the `ackTimeout` of a delivery that has been handed back to a reconnected worker."""
+        """Resume the `ackTimeout` clock for a message that a consumer has got back after reconnecting.
+
+        The time that the consumer (a worker) had already spent on the message still counts.
+        """
         core = self._core
         consumer = job.stream.consumer
         if consumer.outstanding.count > 1:
@@ -526,8 +537,8 @@ class DeliveryDispatcher:
     def _allowed_while_limited(self, consumer: Consumer, count: int) -> int:
         """Return how many of `count` messages a consumer may get while the queue is over its memory limit.
 
-        A message whose ordering key has just been unblocked is allowed. It takes the place of the key's previous
-        message, so the number of unacknowledged messages does not grow.
+        Messages whose ordering keys have just been unblocked may be delivered. Each replaces the previous message with
+        its key, so the number of unacknowledged messages does not grow.
         """
         if consumer.no_ack or self._is_mostly_blocked_by_keys:
             return count
@@ -543,7 +554,8 @@ class DeliveryDispatcher:
         """Return whether the queue must pause its deliveries instead of serving `consumer`, which is next.
 
         It must if this pod may no longer be the primary, if a consumer with a higher priority is about to ask, or if
-        delayed messages use too much memory.
+        delayed messages use too much memory. The last reason does not apply to a `no_ack` consumer, or while a message
+        whose ordering key has been unblocked awaits delivery.
         """
         consumers = self.consumers
         if not self.leads:
@@ -661,8 +673,8 @@ class DeliveryDispatcher:
     def pass_over(self, message: Run, *, in_order: bool = False) -> None:
         """Return a message to the queue because it is too large for its consumer to receive.
 
-        The message is normally delayed, so that later messages overtake it. It stays at the front if the consumers rely
-        on the message order, or if the next consumer is able to receive it.
+        The message is normally delayed, so that later messages overtake it. It stays at the front if `in_order` is set,
+        if the queue has a single active consumer, or if the next consumer is able to receive it.
         """
         following = self.consumers.next()
         if following and fits(message.size_bytes, following.receive_limit):
@@ -830,7 +842,8 @@ class DeliveryDispatcher:
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
         """Remove a consumer, and requeue its unsettled deliveries.
 
-        `last_seen` is as in ConsumeRequest, or None if it is unknown.
+        `last_seen` is the number of the last delivery that the application saw, or None if that is unknown. With None,
+        the deliveries of a consumer that may reconnect (a worker) are reserved for it instead.
         """
         if not consumer.left:
             self.report_acknowledgements(consumer)

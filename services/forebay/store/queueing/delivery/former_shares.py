@@ -28,7 +28,7 @@ class FormerShares:
 
     @property
     def memory_bytes(self) -> int:
-        """The estimated memory in use."""
+        """Estimated bytes of memory for the remembered delivery limits of consumers that have left."""
         return SHARE_BYTES * self._count
 
     def keep(self, connection: str, share: KeyShare | None) -> None:

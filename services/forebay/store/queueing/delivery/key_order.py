@@ -39,9 +39,9 @@ VICTIMS = 256
 It applies to messages that wait for an earlier one with the same ordering key.
 """
 SEARCHED_PER_MS = 100
-"""Limits how often the messages that wait for their ordering key are searched for expired ones.
+"""Rate limit for the search for expired messages among those that wait for their ordering key.
 
-The next search is postponed by one millisecond for every this many waiting messages.
+The pause between two searches, in milliseconds, is the number of waiting messages divided by this value.
 """
 _ANY_SIZE = _NO_MESSAGE = 1 << 62
 
@@ -93,19 +93,21 @@ class KeyOrderedQueue(QueueProxy):
         Each is identified by its message number (see `number_of`). The list is ascending.
         """
         self._advanced: dict[KeyLine, None] = {}
-        """The waiting lists of the ordering keys that have moved on to their next message since the last load.
+        """The waiting lists of the ordering keys whose next message was fetched since the last read from disk.
 
-        The next load from disk also reads the upcoming messages of these lists, so that its reads are contiguous.
+        The next read also loads the upcoming messages of these lists, so that it reads contiguous data.
         """
         self._stopped_at: int | None = None
-        """The number of the message at which reading the queue has paused, or None.
+        """The number of the message at which the search for deliverable messages has stopped, or None.
 
-        That message must wait for its ordering key, and there was no room to set it aside and read on.
+        That message's ordering key is blocked, and the key's waiting list could not take it, so the queue could not
+        read past it.
         """
         self._stopped_since = 0.0
-        """Monotonic time at which the queue stopped reading ahead for messages whose ordering key is not blocked.
+        """The monotonic time at which the queue stopped searching past blocked messages for deliverable ones.
 
-        Later stops do not update it, unless all messages of some key have left the queue in between.
+        A message is blocked while an earlier one with its ordering key is in progress. A later stop updates this time
+        only if all messages of some key have left the queue in between.
         """
         self._parking_allowance = READ_AHEAD
         self._purging = False
@@ -116,7 +118,7 @@ class KeyOrderedQueue(QueueProxy):
     # State
     @property
     def waiting(self) -> int:
-        """The number of messages that wait for an earlier one of their key."""
+        """The number of messages that wait for an earlier message with the same ordering key."""
         return self._table.count - len(self._due)
 
     @property
@@ -190,7 +192,7 @@ class KeyOrderedQueue(QueueProxy):
 
     @property
     def waiting_bytes(self) -> int:
-        """Estimated memory for the bookkeeping of the waiting messages."""
+        """Estimated bytes of memory for tracking the messages that wait for their ordering key."""
         return MESSAGE_BYTES * self._table.count
 
     @property
@@ -210,7 +212,7 @@ class KeyOrderedQueue(QueueProxy):
     def oldest(self) -> Run | None:
         """Return the oldest ready message, even if it waits for its ordering key.
 
-        Return None if that message is only on disk.
+        Return None if there is none, or if that message is only on disk.
         """
         return self._parked.cache.get(next(self._table.oldest())) if self._oldest_is_parked else self._inner.head()
 
@@ -507,9 +509,10 @@ class KeyOrderedQueue(QueueProxy):
             self._advance(line)
 
     def drop(self, count: int) -> list[Run]:
-        """Take up to `count` messages that a length limit must drop: the oldest of the lowest priority.
+        """Take up to `count` messages that a length limit must drop, even if they wait for their ordering key.
 
-        The returned messages may lack their contents. They stay unacknowledged until `ack` or `requeue`.
+        These are normally the oldest. The returned messages may lack their contents. They stay unacknowledged until
+        `ack` or `requeue`.
         """
         dropped: list[Run] = []
         while len(dropped) < count and self._table.count:
@@ -527,9 +530,10 @@ class KeyOrderedQueue(QueueProxy):
             await self._load(islice(self._table.oldest(), VICTIMS))
 
     def next_expiry(self) -> int:
-        """Return the earliest time at which a ready message may expire, in Unix milliseconds.
+        """Return when to look for expired ready messages next, in Unix milliseconds, or 0 if none expires.
 
-        The real expiry can be later. 0 means that no message expires.
+        The real expiry can be later. For a message that waits for its ordering key it can also be earlier, because
+        searches of those messages are rate-limited.
         """
         inner = self._inner.next_expiry()
         if not self._table.soonest:
@@ -538,7 +542,10 @@ class KeyOrderedQueue(QueueProxy):
         return min(inner or waiting, waiting)
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """Like `expire`, for messages that are only on disk. See `BackingQueue`."""
+        """Take and return expired messages that are only on disk, or that wait for their ordering key.
+
+        It complements `expire`. See `BackingQueue`.
+        """
         runs: list[Run] = []
         if 0 < self._table.soonest <= now_ms and self._next_search_ms <= now_ms:
             async with self._loading:

@@ -35,28 +35,40 @@ A consumer that settles n messages at once gets a limit of at least `GROWTH * (n
 nothing, each step of relaxing the limit multiplies it by `GROWTH`.
 """
 TOGETHER_SECONDS = 0.005
-"""Seconds within which a consumer's acknowledgements always count as simultaneous."""
+"""Minimum length, in seconds, of the time window that groups a consumer's acknowledgements.
+
+Acknowledgements in one window count as simultaneous. Their number is used to estimate how many messages the consumer
+processes in parallel. `TOGETHER_FRACTION` can make the window longer.
+"""
 TOGETHER_FRACTION = 0.75
 """Fraction of a consumer's shortest processing time within which its acks count as simultaneous.
 
 One handler could not finish two messages in such a short time, so the consumer must process several at once.
 """
 STANDSTILL_SECONDS = 0.5
-"""Minimum seconds in which no consumer acks or rejects a message before delivery limits are suspended."""
-WAIT_SECONDS = 5.0
-"""Seconds without an ack from a consumer after which the limit on its unacknowledged messages is relaxed.
+"""Minimum seconds without an ack or rejection before a consumer, or a whole queue, counts as stalled.
 
-The acks of other consumers do not restart this time. It applies only if the consumer has not yet shown that it can make
-progress within that limit.
+If all consumers are stalled while messages wait, their adaptive limits on unsettled deliveries are suspended.
+"""
+WAIT_SECONDS = 5.0
+"""Seconds that a consumer may go without an ack before its limit on unsettled deliveries is relaxed.
+
+The acks of other consumers do not restart this timeout. The timeout applies only if the consumer has not yet shown that
+it can make progress within its limit.
 """
 PACE_FACTOR = 2
-"""Multiple of a consumer's usual time between acks after which its delivery limit is suspended.
+"""Multiple of a consumer's usual time between acks to wait before suspending its delivery limit again.
 
-It applies after the limit has already had to be suspended, and replaces `WAIT_SECONDS` if the result is longer. A
-consumer that takes equally long for every message therefore does not have its limit suspended a second time.
+It applies if the consumer's last ack came only after the limit was suspended. The wait is never shorter than
+`WAIT_SECONDS`. A consumer that takes equally long for every message therefore does not have its limit suspended a
+second time.
 """
 LONG_FACTOR = 4
-"""Multiple of a consumer's usual processing time after which it counts as unusually slow with a message."""
+"""Factor that sets how long a consumer may settle nothing before it counts as unusually slow.
+
+It multiplies the consumer's shortest processing time in `becomes_late` and `missing`, and its average time between
+settlements in `lift_at`.
+"""
 MAX_STANDSTILL_SECONDS = 60.0
 
 
@@ -98,7 +110,7 @@ class KeyShare:
         The limit in effect, `bound`, can differ for a while. It is reset to this value after each settlement.
         """
         self._lifted_at: float | None = None
-        """The monotonic time at which the consumer's delivery limit was relaxed because it had settled nothing.
+        """The monotonic time at which the consumer's delivery limit was suspended because it had settled nothing.
 
         It is None if that has not happened since the consumer's last settlement.
         """
@@ -107,8 +119,8 @@ class KeyShare:
         self._fewest = inf
         """An estimate of how many messages the consumer collects before it starts to acknowledge them.
 
-        It is the lowest number of unsettled deliveries with which the consumer has ever started. While the consumer has
-        fewer, it may be waiting to fill a batch.
+        It is the fewest unsettled deliveries that the consumer has had when it began to settle after receiving new
+        messages. While the consumer has fewer than this, it may be waiting to fill a batch.
         """
         self._has_new = False
         """Whether the consumer has received a new message since it last acknowledged, rejected or requeued one."""

@@ -42,7 +42,11 @@ def key_reader(setting: str) -> Callable[[bytes], str]:
 
 
 def find_conflict(spec: QueueSpec, *, claimed: bool = False) -> str:
-    """Return why a queue cannot have its ordering key, with the remedy; empty if it can, or has none."""
+    """Return why a queue's ordering key conflicts with its other settings or its claim, with the remedy.
+
+    `claimed` says that a reader, such as Spark, has exclusive use of the queue. The result is empty if there is no
+    conflict, or if the queue has no ordering key.
+    """
     if not spec.ordering_key:
         return ""
     if spec.max_priority and not spec.high_priority:

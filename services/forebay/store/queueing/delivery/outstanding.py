@@ -62,7 +62,10 @@ class OutstandingDeliveries:
         ]
 
     def take(self, first: int, count: int) -> list[Span]:
-        """Remove deliveries and return their messages. Raises `UnknownDeliveryError` without changing anything."""
+        """Stop tracking `count` deliveries from delivery number `first` on, and return their messages.
+
+        If any of them is not outstanding, raise `UnknownDeliveryError` and change nothing.
+        """
         if self._firsts and self._firsts[0] == first and self._spans[0].count == count:
             del self._firsts[0]
             taken = [self._spans.pop(0)]

@@ -49,7 +49,10 @@ class OversizedMessages:
 
     @property
     def next_due(self) -> float:
-        """The monotonic time at which `take_due` first returns a message."""
+        """The monotonic time at which the first held-back oversized message must be requeued.
+
+        That is when the shared retry delay ends or a message's TTL does, whichever comes first.
+        """
         return min([self.due, *self._expiries.values()])
 
     def take(self, receive_limit: float) -> dict[Span, int]:

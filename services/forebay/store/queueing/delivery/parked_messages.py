@@ -1,4 +1,7 @@
-"""Keeps the messages that wait for their ordering key on disk, with a small cache of those that are needed next."""
+"""Stores the messages that wait for an earlier one with the same ordering key.
+
+They are kept on disk, with a small in-memory cache of those that are needed next.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
@@ -52,9 +55,9 @@ class ParkedMessages:
         self.levels = cast("Sequence[VariableQueue]", get_levels(backing))
         self.table = WaitingMessages()
         self.cache: dict[int, Run] = {}
-        """The waiting messages that are in memory, one per entry, by the number that `number_of` gives them.
+        """The in-memory cache of messages that wait for their ordering key, by message number (see `number_of`).
 
-        Most entries include the message's contents.
+        Each value is a single message. Most include the message's contents.
         """
         self.cache_bytes = 0
 

@@ -58,7 +58,7 @@ class StoredDelays(Protocol):
         ...
 
     def forget(self, spans: Sequence[Span]) -> None:
-        """Delete the stored redelivery delays of these messages."""
+        """Delete the stored requeue delays of these messages."""
         ...
 
 
@@ -171,9 +171,9 @@ class Redelivery:
     def failed(self, spans: Sequence[Span], *, backoff: bool = False, ended: bool = False, front: float = inf) -> None:
         """Requeue messages that the application saw but did not finish, and count that as a failed delivery.
 
-        `backoff` is True if the consumer has asked for growing retry delays. `ended` is True if it disconnected without
-        settling the messages. A message that has already been redelivered `front` times goes to the back of the queue,
-        unless it is delayed.
+        A message that has reached the delivery limit is dead-lettered instead. `backoff` is True if the consumer has
+        asked for growing retry delays. `ended` is True if it disconnected without settling the messages. A message that
+        has already been redelivered `front` times goes to the back of the queue, unless it is delayed.
         """
         core, spec = self._core, self._core.spec
         self.failures += bool(spans)
@@ -211,9 +211,9 @@ class Redelivery:
             set_deliveries(self._core.backing, run.span, max(before - 1, 0))
 
     def advance_back(self, *, entirely: bool = False) -> None:
-        """Make requeued messages deliverable again once they have moved from the back of the queue to its front.
+        """Make messages that were requeued at the back of the queue deliverable, once they have reached its front.
 
-        With `entirely`, do so for all that wait at the back.
+        With `entirely`, do so for all of them, even if they have not reached the front.
         """
         self._requeue(self._take_from_back(entirely=entirely))
 
@@ -262,10 +262,13 @@ class Redelivery:
         return list(taken)
 
     def prefetched(self, runs: Sequence[Run], *, is_exact: bool = False) -> None:
-        """Adjust the on-disk delivery counts of messages being delivered, in case the Store crashes.
+        """Leave some deliveries of prefetched messages out of the on-disk delivery counts, in case the Store crashes.
 
-        After a crash, it is unknown whether the application saw them, so they are counted as in `uncertain`. With
-        `is_exact`, only the messages that are on their last allowed attempt are adjusted.
+        After a crash, it is unknown whether the application saw these messages. The stored counts therefore follow the
+        rules of the method `uncertain`. A redelivery is not counted. A first delivery still counts, unless the delivery
+        limit is 1. Nothing changes if the queue has no delivery limit.
+
+        With `is_exact`, only the messages that are on their last allowed attempt are adjusted.
         """
         if is_exact:
             runs = [run for run, before in _by_count(runs) if before + 1 >= self._core.spec.delivery_limit]
@@ -285,8 +288,8 @@ class Redelivery:
     def within_limit(self, runs: Sequence[Run]) -> list[Run]:
         """Filter messages that were fetched for delivery, and return those that may be sent.
 
-        Messages that have reached the delivery limit are dead-lettered. Those with an unfinished requeue delay are held
-        back.
+        Messages with an unfinished requeue delay are held back. Those that have reached the delivery limit are
+        dead-lettered; see `QueueRules.delivers_past_lowered_limit` for the exception.
         """
         if self.stored and self.stored.due:
             runs = list(self._without_postponed(runs, self.stored.due))
@@ -341,13 +344,20 @@ class Redelivery:
         return [*scheduled, *self.oversized.sizes]
 
     def release(self, until: float) -> bool:
-        """Requeue the delayed messages that are due by the monotonic time `until`. Return whether there were any."""
+        """Requeue the messages that `take_delayed` finds due by the monotonic time `until`.
+
+        Return whether there were any.
+        """
         spans = self.take_delayed(until)
         self._requeue(spans)
         return bool(spans)
 
     def take_delayed(self, until: float) -> list[Span]:
-        """Remove from the schedule, and return, the delayed messages that are due by the monotonic time `until`."""
+        """Remove from the schedule, and return, the delayed messages that are due by the monotonic time `until`.
+
+        Retries that must wait in favor of other messages are left out. Requeued messages that have moved from the back
+        of the queue to its front are included.
+        """
         postponed = self._pop(self._postponed, until)
         if postponed and self.stored:
             self.stored.forget(postponed)

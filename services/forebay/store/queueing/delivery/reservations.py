@@ -44,10 +44,11 @@ from forebay.store.queueing.queue_core import QueueCore
 
 RESERVATION_SECONDS = 5.0
 MAX_PASSED = 1000
-"""Maximum number of messages that the queue skips to find one that a reconnected worker still has.
+"""Maximum number of messages that the queue skips to find one that a reconnected worker is still processing.
 
-After a restart, the queue also holds back messages for workers that have yet to reconnect. Once it holds this many, it
-stops looking further for messages to give to workers.
+A worker is a consumer that resumes its work after a reconnect. After a restart, the queue also holds back messages for
+workers that have yet to reconnect. Once it holds back this many, it stops looking further for messages to give to
+workers.
 """
 MAX_FORMER_OWNERS = 1000
 SECOND_ATTEMPT = 2
@@ -76,10 +77,10 @@ class WorkerStream:
     The worker says that it still has them, and gets each when the queue next fetches it.
     """
     outdated: dict[int, int] = field(default_factory=dict)
-    """The messages that this worker had but must give up, because they have to be processed again.
+    """The messages that this worker must give up because they have to be processed again, by queue position.
 
-    It maps each queue position to the delivery count that the worker reported. The worker may miss the notification,
-    and list the same messages again when it next reconnects.
+    Each value is the delivery count that the worker reported. They are remembered because the worker may miss the
+    notification, and list the same messages again when it next reconnects.
     """
     busy_since: float = inf
     """The monotonic time from which the `ackTimeout` of the worker's oldest unsettled delivery is measured.
@@ -89,7 +90,10 @@ class WorkerStream:
     was_alone: bool = False
     """Whether the worker was the queue's only consumer when its stream broke."""
     yields_expiring: bool = False
-    """Whether messages kept for the disconnected worker may go to others when about to expire; see `WorkerStart`."""
+    """Whether other consumers may take the messages reserved for this disconnected worker if they expire soon.
+
+    See `WorkerStart`.
+    """
     yielded: tuple[int, ...] = ()
     """The queue positions of messages that were taken from this worker while it was disconnected.
 
@@ -126,10 +130,10 @@ class NamedJob(NamedTuple):
 
 
 class EndedJobs(NamedTuple):
-    """Waits for the next commit, then tells a reconnected worker that it cannot ack some finished messages.
+    """A commit waiter that tells a reconnected worker that the queue no longer has some of its finished messages.
 
-    The queue no longer has these messages for the worker. Until the commit, a crash could bring them back, so the
-    worker must keep its results that long.
+    The worker therefore cannot acknowledge them. It is told only after the next commit. Until then, a crash could bring
+    the messages back, so the worker must keep its results.
     """
 
     jobs: list[NamedJob]
@@ -185,13 +189,14 @@ class Reservations:
         self.expiring: dict[WorkerStream, ExpiringJobs] = {}
         """For each disconnected worker, its reserved messages that would expire before its time to reconnect ends."""
         self._has_waited_for_rivals = False
-        """Whether the queue has finished waiting, after a restart, for workers that may list the same message.
+        """Whether the wait after a restart, for several workers to reconnect and claim the same message, is over.
 
-        From then on, it waits only until the remaining messages that reconnected workers have listed are handed back.
+        From then on, the queue waits only until it has handed back the remaining messages that reconnected workers say
+        they still have.
         """
         self._last_awaited = 0
         self._skip_allowance = 0
-        """Number of ready messages that the next `search` may skip to find those that reconnected workers have.
+        """Number of ready messages that the next `search` may skip while it looks for reconnected workers' messages.
 
         It drops to 0 once a search has skipped any, because skipping them again at every dispatch would be too slow.
         """
@@ -246,10 +251,10 @@ class Reservations:
                 _report_outdated(job)
 
     def _take_over(self, earlier: WorkerStream, jobs: dict[int, NamedJob]) -> None:
-        """Move the deliveries that were kept for a worker's earlier stream to its new stream.
+        """Move the deliveries that were reserved for a worker's broken stream, `earlier`, to its new stream.
 
-        `jobs` has the messages that the worker says it still has, by position, and handled entries are removed from it.
-        Two kinds remain: messages that the earlier stream was still waiting to get back, and messages that were
+        `jobs` has the messages that the worker says it still has, by queue position. This method removes the entries
+        that it handles. It leaves those that the earlier stream was still waiting to get back, and those that were
         requeued early because they were about to expire.
         """
         outstanding = earlier.consumer.outstanding
@@ -283,7 +288,10 @@ class Reservations:
             self._core.wait(EndedJobs(ended))
 
     def reserve(self, consumer: Consumer, busy_since: float, *, was_alone: bool) -> None:
-        """Keep the deliveries of a worker whose stream has broken."""
+        """Reserve the unsettled deliveries of a consumer (worker) whose stream has broken, so that it can reconnect.
+
+        The reservation lasts `RESERVATION_SECONDS`.
+        """
         stream = self.streams[consumer.worker_id]
         stream.busy_since = busy_since
         stream.was_alone = was_alone
@@ -384,10 +392,10 @@ class Reservations:
         return has_expired
 
     def _end_wait(self, now: float) -> None:
-        """End the wait, after a restart, for further workers to reconnect and list the messages that they have.
+        """End the period after a restart in which the queue waits for workers to reconnect and claim their messages.
 
-        Each message that was held back in case another worker lists it too now goes to the worker that has listed it.
-        If other listed messages have yet to be handed back, the wait is extended so that no message overtakes them.
+        Each message that was held back in case a second worker claims it now goes to the worker that has claimed it. If
+        other claimed messages have yet to be handed back, the period is extended so that no message overtakes them.
         """
         if now == inf:
             self.unowned.end_wait()
@@ -549,7 +557,8 @@ class Reservations:
     def search(self, order: KeyOrderedQueue | None) -> None:
         """Fetch messages near the head of the queue, to hand back those that reconnected workers still have.
 
-        This is needed because no consumer may be asking for messages.
+        Normally they are handed back when a delivery fetches them. This search covers the case that no consumer is
+        asking for messages.
         """
         backing = self._core.backing
         passed: list[Run] = []
@@ -573,7 +582,7 @@ class Reservations:
         return head is not None and self._core.backing.position(head.span) <= self._last_awaited
 
     def note_repeated(self, runs: Sequence[Run]) -> None:
-        """Record deliveries in a queue with an ordering key, since they may repeat deliveries from before a crash.
+        """Check whether these deliveries may repeat ones from before a crash, in a queue with an ordering key.
 
         If a message is processed again, later messages must be processed again too, to keep the order. Reconnected
         workers that still wait to get such later messages back are told that they cannot keep them.

@@ -45,7 +45,10 @@ def deliveries(
 
 
 def _heads(run: Run, first: int, position: int, now_ms: int | None) -> list[bytes]:
-    """Encode the protobuf fields of each delivery that precede the message, such as its position."""
+    """For each message in `run`, encode the protobuf bytes of its delivery that come before the message itself.
+
+    They include fields such as the queue position and the delivery number.
+    """
     count = len(run)
     columns = [proto_wire.varints(position, count, _POSITION)]
     if first:

@@ -1,4 +1,4 @@
-"""A prefetch limit that applies to several consumers together, with its free capacity given out in turns."""
+"""Implements a prefetch limit that several consumers share. Waiting consumers get free capacity in turn."""
 
 from collections.abc import Callable
 from math import ceil
@@ -19,9 +19,10 @@ class SharedPrefetch:
         self.waiting: dict[str, None] = {}
         """The names of the consumers that the limit has held back, in order."""
         self._turn = 0
-        """The cap on `used`, the total of unsettled deliveries, while `take_turns` serves one consumer.
+        """A temporary prefetch limit that applies while `take_turns` serves one consumer; otherwise 0.
 
-        It leaves part of the free prefetch for the other waiting consumers. At all other times it is 0.
+        It caps `used`, the total of unsettled deliveries, so that part of the free capacity is left for the other
+        waiting consumers.
         """
 
     @property

@@ -29,7 +29,10 @@ class Sample(NamedTuple):
     finished: int
     """Number of messages so far that were acknowledged, rejected or reached the delivery limit."""
     failures: int
-    """The total number of the queue's deliveries that had failed when this sample was taken."""
+    """The number of times that the queue's deliveries had failed when this sample was taken.
+
+    Deliveries that fail together count once.
+    """
     has_consumers: bool
     busy_since: float | None
     """The time since which some consumer may have been processing the same message, or None if none is busy."""

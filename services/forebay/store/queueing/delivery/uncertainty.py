@@ -54,6 +54,10 @@ def restore_bounds(backing: BackingQueue, *, crashed: bool, epoch: int) -> list[
 
 
 def earlier_deliveries(run: Run, bounds: Sequence[int]) -> list[int]:
-    """Return the number of earlier deliveries of each message, or `UNKNOWN`."""
+    """Return how many times each message in `run` has been delivered before.
+
+    The value is `UNKNOWN` if a message has no recorded delivery, but a crash may have lost the record. That applies to
+    sequence numbers below the entry in `bounds` for the message's priority level.
+    """
     counts = enumerate(run.deliveries or bytes(len(run.ids)), run.first)
     return [times or (UNKNOWN if seq < bounds[run.level] else 0) for seq, times in counts]

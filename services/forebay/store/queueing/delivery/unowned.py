@@ -45,10 +45,10 @@ class UnownedMessages:
         self.held: dict[int, Span] = {}
         """The messages kept back for workers that may still be processing them, by queue position."""
         self.first_repeated: float = inf
-        """The lowest queue position delivered since the start whose message may have been acknowledged before.
+        """The lowest queue position of a message that may have been delivered again despite an earlier ack.
 
-        A crash or a restore can undo an acknowledgement, so that the message is processed again. The value is infinite
-        if there has been no such delivery.
+        A crash or a restore can undo an acknowledgement, so that the message is processed again. Only deliveries since
+        the queue's start count. The value is infinite if there has been no such delivery.
         """
 
     def restore(self, uncertain_below: Sequence[int]) -> None:

@@ -27,7 +27,7 @@ class KeyLine:
         self.holders = 0
         """Number of messages that currently block this ordering key.
 
-        It exceeds 1 only for messages that were delivered before the queue had an ordering key.
+        It exceeds 1 only for messages that were taken from the queue before its ordering key was set or changed.
         """
         self.since = since
         """The monotonic time since which the current message has blocked later ones with this ordering key."""

@@ -2,14 +2,14 @@
 
 The decision has no side effects, so all target queues can be asked before any of them stores a message.
 
-- A message with a TTL of 0 expires unless a consumer can take it now. If the queue has a dead-letter target, the
-  message is stored first, so that its dead letter cannot be lost.
+- A message with a TTL of 0 normally expires unless a consumer can take it now. If the queue has a dead-letter target,
+  the message is stored first, so that its dead letter cannot be lost.
 - A queue that refuses overflow accepts messages up to the first that does not fit. It refuses the later ones too, so
-  that a smaller message cannot overtake. Messages that consumers can take at once need no room.
+  that a smaller message cannot overtake. Messages that consumers can take at once normally need no room.
 - A message that is larger than the queue's whole size limit can never fit. A queue that refuses overflow refuses it
   without affecting the later messages.
-- A message with the same ID as a refused one is refused too. It cannot count as a duplicate, because the queue has
-  stored neither.
+- If the queue deduplicates by message ID, it also refuses the later messages of the batch that repeat a refused
+  message's ID. They cannot count as duplicates, because the queue has not stored the original.
 """
 
 from collections.abc import Mapping, Sequence, Set
@@ -36,18 +36,21 @@ class Admission:
     These are the messages that the queue has already accepted from this publisher.
     """
     expired: Sequence[int] = ()
-    """Positions of the messages that have a TTL of 0, and that no consumer can take now."""
+    """Positions of the messages that are discarded on arrival, because their TTL is 0 and no consumer is ready.
+
+    Those that must be dead-lettered are in `overdue` instead.
+    """
     refused: Sequence[int] = ()
     reason: str = ""
-    """Reason for the refusal."""
+    """The text that tells the publisher why the queue refused the messages in `refused`."""
     oversized: Sequence[int] = ()
     """Positions of the refused messages that exceed the queue's whole size limit, so that a retry cannot succeed."""
     broken: bool = False
     """Whether the refusal is because the queue is not running, so that a retry may succeed."""
     host_full: bool = False
-    """Whether messages were refused because their virtual host has reached its storage limit.
+    """Whether the batch may have messages for this queue whose virtual host has reached its storage limit.
 
-    In that case, the refused messages are not dead-lettered.
+    If so, the messages that the queue refuses are not dead-lettered.
     """
     overdue: Set[int] = frozenset()
     """Indexes in the published batch of the messages that expire on arrival, but are still enqueued.
@@ -62,11 +65,11 @@ class Admission:
     forwarded: Set[int] = frozenset()
     """Positions in the batch of the messages that are not stored, but reach a connected MQTT subscriber.
 
-    If the publisher is a forwarder such as a Shovel, a subscriber counts only if the message is addressed to it. It
-    does not count if it merely watches the topic through a wildcard.
+    A stricter rule applies if the publisher is a forwarder, such as a Shovel. The message must then be meant
+    specifically for that subscriber. A subscriber that merely watches the topic through a wildcard does not count.
     """
     reused: Sequence[int] = ()
-    """Positions of the messages refused because the queue has stored a different one under their sequence number."""
+    """Positions of the messages refused because their sequence number seems to belong to a different message."""
     repeated: Mapping[int, int | None] | None = None
     """The messages of the published batch that are duplicates by message ID, keyed by their index in the batch.
 

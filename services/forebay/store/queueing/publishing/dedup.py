@@ -14,9 +14,11 @@ from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import Fault
 
 REMEMBERED_RUNS = 2048
-"""Number of ranges of consecutive sequence numbers that a queue remembers per publisher, to find duplicates.
+"""Approximate number of ranges of received sequence numbers that a queue remembers per publisher.
 
-It applies to publishers that give each message an explicit sequence number. The most recent ranges are kept.
+The ranges are used to detect duplicates. The limit applies to publishers that give each message an explicit sequence
+number. A publisher may exceed it by about a quarter. The least recent ranges are then forgotten, until about this many
+remain.
 """
 NAME_BYTES, GAP_BYTES = 200, 350
 """Estimated bytes of memory per publisher entry, and per range of missing sequence numbers.
@@ -53,9 +55,10 @@ class PublisherSequences:
         self._gaps = SequenceGaps(mark)
         self._fingerprints = Fingerprints(mark)
         self._refused: dict[bytes, int] = {}
-        """For each publisher, the highest sequence number that the queue has refused, or -1 if it has refused none.
+        """For each publisher, the highest new sequence number that the queue has refused, or -1 if there is none.
 
-        A publisher is listed only if it has published since the queue started, and since the last call of `interrupt`.
+        A number is new if it is above all that the queue has accepted from the publisher. A publisher is listed only if
+        it has published since the queue started, and since the last call of `interrupt`.
         """
 
     def restore(self, marks: Mapping[bytes, int], unmarked: Sequence[tuple[bytes, int]]) -> None:
@@ -150,10 +153,10 @@ class PublisherSequences:
         return known - new - reused, reused
 
     def record(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
-        """Record the sequence numbers of the messages in a batch that the queue has accepted or refused.
+        """Record which sequence numbers of a published batch the queue has accepted, and which it has refused.
 
-        `origin_first` is used only if the batch gives an explicit number for each message. It has the meaning that
-        `stream_first` has in `take`.
+        `origin_first` is used only if the batch gives an explicit number for each message. Skipped numbers below it may
+        be sent again, and so are recorded as missing; see `stream_first` in `take`.
         """
         taken = sorted([*admitted.kept, *admitted.expired]) if admitted.expired else admitted.kept
         if incoming.messages.verified:
@@ -220,8 +223,8 @@ class PublisherSequences:
     def refuse(self, name: bytes, number: int) -> None:
         """Record that the queue has refused a publisher's message with this sequence number.
 
-        Pass the highest refused number of a batch. `take` later records it as missing, so that a retry is not a
-        duplicate.
+        Pass the highest refused number of a batch. When the queue later accepts a higher number, `take` records the
+        refused one as missing, so that a retry is not mistaken for a duplicate.
         """
         if number > self._highest.get(name, -1):
             self._note_refused(name, number)

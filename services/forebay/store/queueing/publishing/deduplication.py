@@ -157,7 +157,7 @@ class Deduplication:
 
     # Inspection
     def highest(self, publisher: bytes) -> int | None:
-        """Return the highest sequence number taken from a publisher, or None."""
+        """Return the highest sequence number that the queue has accepted from a publisher, or None."""
         return self._sequences.highest(publisher)
 
     def take_forgotten(self) -> int:

@@ -12,9 +12,9 @@ from forebay.util.qualified_names import split
 
 
 class DelayedBytes:
-    """The size of each virtual host's delayed messages.
+    """Tracks the total size in bytes of each virtual host's delayed messages.
 
-    A message counts from its entry into the queue until it has been passed on or dropped.
+    A message counts from when it enters the Store's delay queue until it has been forwarded or dropped.
     """
 
     def __init__(self) -> None:
@@ -43,8 +43,8 @@ class DelayedBytes:
     def measure(self, queue_bytes: int) -> Counter[str]:
         """Return the bytes of delayed messages by virtual host.
 
-        If they add up to more than `queue_bytes`, as after a purge or a crash, they are first scaled down to that
-        total.
+        `queue_bytes` is the actual size of the delay queue. If the totals add up to more, as after a purge or a crash,
+        they are first scaled down to match it.
         """
         if (total := self.by_host.total()) > queue_bytes:
             self.by_host = Counter({host: size * queue_bytes // total for host, size in self.by_host.items()})

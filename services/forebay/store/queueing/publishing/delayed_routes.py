@@ -13,9 +13,11 @@ from forebay.store.queueing.publishing.topology import Topology
 
 
 def hold(topology: Topology, message: pb.Message, is_resource: Callable[[str], bool]) -> None:
-    """Prepare a message with an `x-delay` header to wait in the Store's queue of delayed messages.
+    """Prepare a message to wait in the Store's queue of delayed messages.
 
-    The delay and the names of the exchanges that apply it are written into the message.
+    If exchanges delay it because of its `x-delay` header, that delay and the exchanges' names are written into the
+    message. If the message also has its own `delay_ms`, it waits for that delay first, and the header is not applied
+    yet. The exception is a message published directly to a delaying exchange, whose header replaces its `delay_ms`.
     """
     message.ClearField("held")  # A publisher must not choose the exchanges.
     message.retain = False

@@ -1,4 +1,4 @@
-"""Exchanges, bindings, and the way in which each type of exchange matches them. No I/O."""
+"""Defines exchanges and bindings, and how each exchange type matches messages against its bindings. No I/O."""
 
 import json
 from abc import ABC, abstractmethod
@@ -34,7 +34,7 @@ class ExchangeSpec:
 
 
 class Binding(NamedTuple):
-    """A route from an exchange to a queue or exchange. Names are qualified."""
+    """A route from an exchange to a queue or to another exchange. Both names include their virtual host."""
 
     source: str
     destination: str
@@ -52,7 +52,10 @@ class _HeaderTest(NamedTuple):
     None accepts any value, as long as the header is present.
     """
     typed: dict[str, Any]
-    """The header values to match, with their original types."""
+    """The header values that the binding requires, with their original types rather than as text.
+
+    They are compared with the typed headers of AMQP messages.
+    """
 
     @classmethod
     def of(cls, binding: Binding) -> "_HeaderTest":

@@ -21,17 +21,17 @@ The data is in the counter's name. The prefix is followed by `_HEADER`, the chec
 bytes, and the publisher's name. The counter's value is a version, and the highest version of a block is the valid one.
 """
 COMPLETE_MARK = NOT_A_GAP + b"complete:"
-"""Name prefix of the counters that record from which sequence number on a publisher has no checksum gaps.
+"""Name prefix of the counters that store the sequence number at which a publisher's checksums are complete.
 
-Every stored message from that number on has a checksum. The publisher's name follows the prefix. If there is no such
-counter in the queue's index, the number is 0.
+Every stored message with that number or a higher one has a checksum. The publisher's name follows the prefix. If there
+is no such counter in the queue's index, the number is 0.
 """
 BLOCK_NUMBERS = 64
 """Number of consecutive sequence numbers whose message checksums are stored together as one block."""
 MAX_BLOCKS = 4096
-"""Maximum number of blocks of message checksums in a queue, besides `KEPT_BLOCKS` for each publisher.
+"""Maximum number of blocks of message checksums in a queue, not counting `KEPT_BLOCKS` per publisher.
 
-Beyond it, the publishers with the most blocks lose their older ones.
+Above this limit, the publishers with the most blocks lose their older ones.
 """
 KEPT_BLOCKS = 2
 """Number of blocks of message checksums that are always kept for each publisher.
@@ -135,7 +135,8 @@ class Fingerprints:
     def _has(self, name: bytes, number: int) -> bool:
         """Return whether a checksum is stored for the message with this publisher name and sequence number.
 
-        None is stored for messages that a primary of an older release accepted, or whose stream sent no owner ID.
+        For example, a message has no checksum if a primary of an older release accepted it, or its stream sent no owner
+        ID.
         """
         block = self._blocks.get(name, {}).get(number // BLOCK_NUMBERS)
         return bool(_decode(block)[number % BLOCK_NUMBERS])

@@ -1,4 +1,7 @@
-"""Tracks the sequence numbers that a queue lacks below each publisher's highest, and stores them in its index."""
+"""Tracks the gaps in each publisher's sequence numbers, and stores them in the queue's index.
+
+A gap is a range of numbers that the queue has not received, below the highest number that it has.
+"""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping
@@ -10,10 +13,10 @@ from forebay.msgstore.queue_index.marks import PINNED, REMOVED
 from forebay.store.backing.incarnation import NOT_A_GAP
 
 MAX_GAPS = 10_000
-"""Maximum number of ranges of missing sequence numbers (gaps) per queue, besides one for each publisher.
+"""Maximum number of gaps (ranges of missing sequence numbers) in a queue, not counting one per publisher.
 
-Beyond it, old gaps are merged, and the numbers between them count as missing too. That can let a duplicate through, but
-cannot drop a new message.
+Above this limit, old gaps are merged, so that the numbers between them count as missing too. That can let a duplicate
+through, but cannot drop a new message.
 """
 
 _KEY = Struct(">cQQ")
@@ -30,10 +33,10 @@ class _Gap(NamedTuple):
     start: int
     stop: int
     turn: int
-    """A recency stamp for the received sequence numbers that follow this gap; higher is more recent.
+    """How recently the range of received sequence numbers after this gap was used; higher is more recent.
 
-    It rises when that range of numbers grows, and the ranges with the lowest stamps are forgotten first. It is stored
-    as the value of the gap's counter, where release 0.5.0 always writes 1.
+    The stamp rises when that range grows. The ranges with the lowest stamps are forgotten first. The stamp is stored as
+    the value of the gap's counter in the queue's index, where release 0.5.0 always writes 1.
     """
 
 
@@ -103,7 +106,10 @@ class SequenceGaps:
             self._trim()
 
     def next_turn(self) -> None:
-        """Increment the recency stamp, so that ranges which grow from now on are forgotten after all earlier ones."""
+        """Increment the recency stamp that is given to ranges of received sequence numbers when they grow.
+
+        Ranges that grow from now on are then forgotten later than all the others.
+        """
         self._turn += 1
 
     def renew(self, name: bytes, numbers: Iterable[int]) -> None:

@@ -19,7 +19,7 @@ from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.numbering import NumberedRun
 
 ID_DIGEST_BYTES = 16
-"""Size of the digest of a message ID, which is wide enough that no two IDs ever have the same one."""
+"""Size in bytes of the hash of a message ID. It is large enough that collisions are negligible."""
 
 _MESSAGE_ID = attrgetter("message_id")
 _TRANSIENT = attrgetter("transient")
@@ -33,7 +33,10 @@ _cached_varint = lru_cache(maxsize=1)(proto_wire.varint)
 
 
 class IncomingBatch:
-    """One batch from any number of publishers. Messages are identified by their zero-based position."""
+    """A batch of published messages, prepared for storage in queues. It may combine several publishers.
+
+    Messages are identified by their zero-based position in the batch.
+    """
 
     def __init__(self, messages: Messages, taken_ms: int, *, letters: bool = False, due: bool = False) -> None:
         """Prepare published messages for storage, by appending the fields that the Store sets.
@@ -63,9 +66,10 @@ class IncomingBatch:
         self.origin_name = origin.publisher.encode() if origin else b""
         self.runs = messages.runs
         self._run_at: list[NumberedRun | None] = []
-        """For each message in the batch, the group of messages from the same named publisher that it belongs to.
+        """For each message in the batch, the `NumberedRun` (one named publisher's section) that contains it.
 
-        The entry is None if the publisher has no name. The list is empty if one publisher sent the whole batch.
+        The entry is None if the message's publisher has no name. The list is empty if one publisher sent the whole
+        batch, or if the batch has no such sections.
         """
         self.needs_commit = bool(origin or self.runs or letters)
         """Whether the batch may be confirmed only after a commit, even if its messages are transient.
@@ -83,7 +87,7 @@ class IncomingBatch:
         self.sizes = array("I", map(len, self.contents))
         self.size_bytes = sum(self.sizes)
         self.largest = max(self.sizes)
-        """Size of the largest content in bytes."""
+        """The size in bytes of the largest serialized message in the batch."""
         self.ttls = None if address is not None else _ttls(messages.read)
         """Per-message TTLs in milliseconds; None if no message has one."""
         self.transients = bytes(count) if address is not None else bytes(map(_TRANSIENT, messages.read))
@@ -129,8 +133,8 @@ class IncomingBatch:
         """Yield the checksums with which a queue verifies duplicates, grouped by publisher.
 
         `positions` has the ascending indexes of the messages in the batch. Each result has a publisher's name, the
-        indexes of its messages, and their (sequence number, checksum) pairs. Publishers whose duplicates are not
-        verified are left out.
+        indexes of its messages, and their (sequence number, checksum) pairs. Unless the request lists its sequence
+        numbers explicitly, publishers whose duplicates are not verified are left out.
         """
         if self.numbers and positions:
             yield self.origin_name, positions, [(self.numbers[at], self._checksums[at] or 1) for at in positions]
@@ -280,10 +284,10 @@ def _taken_field(taken_ms: int) -> bytes:
 
 
 def _without_server_fields(messages: Messages) -> list[bytes]:
-    """Return the serialized messages with the fields `only_queue`, `deaths` and `mqtt` removed.
+    """Return the serialized messages without the fields `only_queue`, `deaths` and `mqtt`.
 
-    Publishers may not store these fields. For a message that is forwarded from elsewhere, `mqtt` is validated
-    separately.
+    Publishers may not store these fields. As an exception, `mqtt` is kept if it marks the message as forwarded from
+    elsewhere. It is then validated separately.
     """
     contents = messages.contents
     if not any(message.deaths or message.only_queue or message.HasField("mqtt") for message in messages.read):

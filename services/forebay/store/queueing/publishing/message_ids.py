@@ -1,7 +1,7 @@
 """Detects duplicates by their publisher-assigned message IDs, within a queue's deduplication window.
 
-The IDs of a batch are stored as one record in the queue's index, in the same commit as their messages. The record is
-deleted when its window has passed. A commit therefore writes only the IDs that are new or have expired.
+The IDs of persistent messages are stored in blocks in the queue's index, in the same commit as their messages. A block
+is deleted when its window has passed. A commit therefore need not rewrite all remembered IDs.
 
 An ID is remembered only if its message enters the queue. If a batch has two messages with the same ID and the first is
 refused, the second is refused too. Confirming it as a duplicate would lose the message.
@@ -27,9 +27,9 @@ The IDs are in the counter's name: the prefix is followed by one `_ENTRY` for ea
 their arrival times.
 """
 SMALL_BLOCK_IDS = 16
-"""Number of message IDs up to which the latest stored block of IDs is extended, rather than a new one added.
+"""Maximum size, in message IDs, to which the latest block of remembered IDs is extended by new ones.
 
-Messages that arrive one at a time thus do not each need their own record.
+Beyond it, a new block is started. Messages that arrive one at a time thus do not each need their own record.
 """
 MAX_IDS = 1_000_000
 """Maximum number of message IDs that one queue remembers for deduplication.
@@ -78,7 +78,10 @@ class _Block(NamedTuple):
 
 
 class MessageIds:
-    """The recent message IDs of one queue, for deduplication. They are stored in the queue's index."""
+    """The recent message IDs of one queue, for deduplication.
+
+    The IDs of persistent messages are also stored in the queue's index.
+    """
 
     def __init__(self) -> None:
         self.window_ms = 0
@@ -88,9 +91,9 @@ class MessageIds:
         `take_marks` returns and clears them.
         """
         self._times: dict[bytes, int] = {}
-        """The latest arrival of each ID, by its digest."""
+        """The latest arrival time of each remembered message ID in Unix milliseconds, by the ID's hash."""
         self._transient: set[bytes] = set()
-        """The digests of the remembered IDs whose messages are not stored durably."""
+        """The hashes of the remembered message IDs whose messages are not stored durably."""
         self._blocks: deque[_Block] = deque()
         """The blocks of remembered IDs, oldest first."""
         self._entries = 0
@@ -221,7 +224,7 @@ class MessageIds:
             self._drop_oldest()
 
     def shrink(self, max_bytes: int) -> None:
-        """Forget the oldest IDs until `memory_bytes` is within a limit."""
+        """Forget the oldest remembered message IDs until their memory use is at most `max_bytes`."""
         self._forget_until(lambda: self.memory_bytes + BLOCK_BYTES <= max_bytes)
 
     def _forget_until(self, is_enough: Callable[[], bool]) -> None:

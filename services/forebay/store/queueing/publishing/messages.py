@@ -36,14 +36,15 @@ class Messages:
         self._read = read
         self.publisher = GRPC_CLIENT
         self.targets: list[tuple[str, ...]] | None = None
-        """The names of each message's target queues, or None until the batch is routed.
+        """The names of each message's target queues, or None if routing is left to `MessageRouter.shares`.
 
         If it is set and the Store itself has built the messages, the parsed messages in `read` may lack their bodies.
         """
         self.plain_exchange: str | None = None
-        """The exchange that all messages of the batch name, if the batch is uniform enough to skip parsing.
+        """The exchange of all messages in the batch, as set by `set_plain_exchange` without parsing them.
 
-        It is None if they name no exchange, or if `plain_address` is None.
+        That is possible only for a uniform batch, whose `plain_address` is not None. The value is None otherwise, or if
+        the messages name no exchange.
         """
         self.runs: Sequence[NumberedRun] = ()
         """The parts of the batch that named publishers have sent, in order.
@@ -67,9 +68,10 @@ class Messages:
         In the batch itself, each such message is replaced by an empty one.
         """
         self.faulty: dict[int, pb.Message] = {}
-        """The invalid or forbidden messages as the publisher sent them, by their index in the batch.
+        """The original invalid or forbidden messages, parsed, by their index in the batch.
 
-        Those that cannot be parsed are left out. `faults` has the reasons for refusing them.
+        Those that cannot be parsed are left out, and malformed AMQP properties are removed. `faults` has the reasons
+        for refusing the messages.
         """
 
     @classmethod

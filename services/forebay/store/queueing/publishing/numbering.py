@@ -17,9 +17,10 @@ class Numbering:
     key: bytes
     """The publisher's name, encoded as bytes."""
     taken_from: int
-    """The sequence number from which on every message of this stream has been accepted by at least one queue.
+    """The sequence number at which this stream's unbroken series of accepted messages begins.
 
-    Messages with lower numbers may still be sent again.
+    Every message with this number or a higher one has been accepted by at least one queue. Messages with lower numbers
+    may still be sent again.
     """
     verified: bool = False
     """Whether queues also compare checksums to detect this publisher's duplicates.

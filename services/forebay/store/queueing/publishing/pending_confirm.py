@@ -74,7 +74,7 @@ class PendingConfirm:
         self.broken: set[int] = set()
         """Positions in the batch of the messages whose refusal is a temporary failure, so that a retry may succeed.
 
-        A queue has either crashed before committing them, or failed to dead-letter them.
+        A queue was not running, stopped before committing them, or failed to dead-letter them.
         """
         self._codes = bytearray(count)
         self._reasons: dict[int, str] = {}
@@ -93,7 +93,7 @@ class PendingConfirm:
         return self._codes.count(CONFIRMED) == self.count
 
     def unrouted(self) -> Sequence[int]:
-        """Return the positions of the messages that no queue has taken or refused so far."""
+        """Return the positions in the batch of the messages that no queue has accepted or refused so far."""
         codes = self._codes
         return [at for at, code in enumerate(codes) if code == UNROUTED] if UNROUTED in codes else ()
 
@@ -153,7 +153,7 @@ class PendingConfirm:
         self._waiting += 1
 
     def close(self) -> None:
-        """Record that one step that this confirm waits for is done: routing the batch, or one queue's commit.
+        """Record that one step that this confirm waits for is done, such as routing the batch or one queue's commit.
 
         After the last step, the confirm is finished and its callback is called.
         """
@@ -216,7 +216,7 @@ class ConfirmWindow:
     def __init__(self) -> None:
         self._confirms: deque[PendingConfirm] = deque()
         self.count = 0
-        """Number of messages in the window."""
+        """The number of published messages whose outcomes have not been reported to the publisher yet."""
 
     def add(self, confirm: PendingConfirm) -> None:
         """Add the pending confirm of a newly published batch to the end of the publisher's unreported confirms."""

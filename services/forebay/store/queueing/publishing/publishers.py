@@ -12,13 +12,16 @@ class PublisherRules(NamedTuple):
     If not, the Store clears the fields that only it may set.
     """
     refused_if_host_full: bool
-    """Whether messages for a virtual host that has reached its storage limit are refused.
+    """Whether this publisher's messages are refused if their virtual host has reached its storage limit.
 
-    Other publishers are paused instead. A gRPC stream cannot be paused for one virtual host, because it may publish to
+    If not, a client is paused instead. A gRPC stream cannot be paused for one virtual host, because it may publish to
     several.
     """
     learns_if_unstored: bool
-    """Whether confirms distinguish a message that was only passed on to MQTT subscribers from one that was stored."""
+    """Whether this publisher's confirms explain why a message, although not refused, is not stored durably.
+
+    Such a message is unroutable, transient, or only passed on to MQTT subscribers.
+    """
     keeps_refused: bool = False
     """Whether the publisher's source broker keeps a refused message and sends it again.
 

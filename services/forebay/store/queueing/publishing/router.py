@@ -1,15 +1,17 @@
-"""Routes batches of messages to the queues that their exchanges select, storing each body once.
+"""Routes batches of messages to the queues that their exchanges select.
 
 All target queues decide on a batch before any message is enqueued, because a refusal can affect other messages and
 queues:
 
 - A message that is too large, invalid or not permitted is refused before any queue sees it.
-- If a message is refused, so are later messages with the same ID. A refusal can also extend to later messages with the
-  same ordering key (see `key_holding`), and to the message's other queues (see `resends`).
+- A refusal can extend to later messages of the batch with the same message ID, to later messages with the same ordering
+  key (see `key_holding`), and to the message's other queues (see `resends`).
 - If no queue accepts a message, its sequence number is not recorded. Otherwise its retry would be dropped as a
   duplicate.
 - If a forwarder such as a Shovel is going to resend a message, the message is not relayed to MQTT subscribers. They
   would otherwise get a copy with each attempt.
+
+A body that is kept in a message store, rather than in each queue's index, can be shared by its target queues.
 """
 
 import os
@@ -359,7 +361,7 @@ def _without_refused(shares: Shares, reasons: Mapping[int, str], outcome: int, c
 
 
 def _extend_refusals(incoming: IncomingBatch, admitted: Admitted, confirm: PendingConfirm) -> None:
-    """Apply the further refusals that follow from those which the queues have made.
+    """Refuse further messages of a batch as a consequence of the refusals that its target queues have made.
 
     A queue that deduplicates by message ID also refuses the later messages of the batch that repeat a refused message's
     ID. A message that must reach all its target queues or none is withdrawn from all of them if one has refused it. See

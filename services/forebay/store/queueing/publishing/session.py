@@ -37,9 +37,9 @@ class HubPublisher:
         results are known.
         """
         self.wake = wake
-        """Callback for when confirms become possible or impossible, because of the number of in-sync replicas.
+        """Callback that wakes the publisher, so that it checks whether it has confirms to report.
 
-        See `check_may_confirm`.
+        The hub calls it when the Store loses or regains its minimum of in-sync replicas; see `check_may_confirm`.
         """
         self.unconfirmed = 0
         """Number of this publisher's messages that await their confirm."""

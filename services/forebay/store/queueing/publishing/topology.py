@@ -41,7 +41,7 @@ class Trace(NamedTuple):
 
 
 class Subscribers(NamedTuple):
-    """Clients that receive from `amq.topic` without a binding."""
+    """The routing information for MQTT subscribers, which receive from `amq.topic` without having bindings."""
 
     targets: Callable[[str, str], list[str]]
     """Function that returns the subscribers' queues for a virtual host and an address."""
@@ -71,7 +71,7 @@ class Topology:
         The number exceeds 1 if, for example, a Kubernetes resource and a client both define the binding.
         """
         self.subscribers: Subscribers | None = None
-        """The MQTT subscribers that receive from `amq.topic`, or None until the Store has had any."""
+        """The MQTT subscribers that receive from `amq.topic`, or None until the Store's MQTT server is first used."""
         self.version = 0
         """A counter that increases whenever a route may have changed."""
         self._queues = queues
@@ -217,7 +217,7 @@ class Topology:
         return self._cache.get((exchange, key))
 
     def may_route(self, exchange: str) -> bool:
-        """Return False if no message at all can get from an exchange to a queue."""
+        """Return whether messages published to `exchange` might reach a queue. False means that none can."""
         if spec := self.exchanges.get(exchange):
             has_implicit_routes = split(exchange)[1] in ("", TOPIC_EXCHANGE)
             return has_implicit_routes or exchange in self._from or self._alternate(spec) is not None
@@ -234,7 +234,7 @@ class Topology:
         """Route a message without using the route cache, and return the detailed result.
 
         If `delay` is False, delayed-message exchanges route the message at once. `copies` has additional routing keys,
-        which each exchange on the way matches as well as `key`.
+        which the exchanges on the way match as well as `key`. Consistent-hash exchanges ignore them.
         """
         delayed_by = []
         queues: dict[str, None] = {}

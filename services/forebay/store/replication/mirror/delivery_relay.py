@@ -28,7 +28,7 @@ class DeliveryRelay:
     def sending(self, response: Box) -> Iterator[None]:
         """Count a Consume response against the mirror's memory while the `with` block sends it to a client.
 
-        Raises `UnavailableError` if the mirror has no memory for the response.
+        Raises `UnavailableError` if the response is large and the mirror's memory is full.
         """
         size = len(response[0])
         if size >= SMALL_BYTES:

@@ -100,10 +100,10 @@ class Forwarder:
         """
 
     def set_primary(self, name: str) -> None:
-        """Forward client calls to the pod `name` from now on.
+        """Forward client calls to the pod `name` from now on. It has no effect after `serve_locally`.
 
         An empty name means that there is no primary. New calls then wait for one, and the calls that are already being
-        forwarded continue.
+        forwarded continue. New calls also wait if `name` is this pod's own.
         """
         if self._local or name == self.primary:
             return
@@ -125,7 +125,7 @@ class Forwarder:
         self.referrals.set_primary("")
 
     async def close(self) -> None:
-        """End all forwarded calls."""
+        """Stop forwarding client calls to the primary, and wait until the forwarded calls have ended."""
         self.serve_locally()
         await asyncio.gather(*self._closing)
 
@@ -263,7 +263,10 @@ def _unbox(box: Box) -> bytes:
 
 
 async def _abort(context: Context, error: AioRpcError) -> NoReturn:
-    """End a forwarded client call with the error status that the call to the primary returned."""
+    """End a forwarded client call with the error status that the call to the primary returned.
+
+    If that status only reports a broken connection, raise `UnavailableError` instead, so that the client retries.
+    """
     details = [(key, value) for key, value in error.trailing_metadata() or () if key == DETAILS_KEY]
     if not details and error.code() in (grpc.StatusCode.INTERNAL, grpc.StatusCode.CANCELLED):
         raise _primary_changed() from error  # gRPC's own report of a broken connection

@@ -14,7 +14,7 @@ from forebay.store.budgets.intake import SMALL_BYTES, Intake
 from forebay.store.budgets.memory_shares import MemoryShares
 
 CHECK_SECONDS = 0.025
-"""Interval between checks of the process's memory, while there are streams."""
+"""Seconds between checks of the mirror's memory use, while it forwards publish calls to the primary."""
 
 Box = list[bytes]
 """A list that holds one serialized message until it is popped, so that gRPC's iterators do not retain it."""
@@ -23,7 +23,8 @@ Box = list[bytes]
 class PublishRelay:
     """Passes clients' publish requests from a mirror to the primary, within a memory budget.
 
-    Each request counts against the budget until it has been sent to the primary.
+    Each request counts against the budget until it has been sent to the primary, or until its client is found to have
+    stopped reading its confirms.
     """
 
     def __init__(self, process: ProcessMemory = PROCESS) -> None:

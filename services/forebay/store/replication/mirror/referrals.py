@@ -80,7 +80,7 @@ class Referrals:
         self._limited_hosts = {host.name for host in spec.virtual_hosts if host.limits.max_connections is not None}
 
     def set_primary(self, name: str) -> None:
-        """Redirect clients to the pod `name` from now on, or to no pod if `name` is empty.
+        """Redirect clients to the pod `name` from now on, or to no pod if `name` is empty or is this pod's own.
 
         Clients that are watching the former primary through this pod are notified.
         """
@@ -109,9 +109,10 @@ class Referrals:
         return UnavailableError(problem, reason=NOT_PRIMARY, retry_after=0.0, facts={ADDRESS: address, POD: pod})
 
     def describe_primary(self, call: OpenCall) -> Metadata:
-        """Return gRPC response metadata that names the current primary and lists the mirrors' addresses.
+        """Return gRPC response metadata that names the latest known primary and lists the mirrors' addresses.
 
-        A client uses it to watch for a change of primary.
+        A client uses it to watch for a change of primary. It is empty if no primary is known yet, or if there are no
+        other pods.
         """
         if not (self._latest and self._peers):
             return ()
@@ -166,7 +167,7 @@ class Referrals:
         """Serve a client's watch call, and tell the client when the pod `name` is no longer the primary.
 
         `epoch` is the number of that pod's term as the primary. The call ends once another pod has replaced it, or when
-        this pod stops.
+        this pod stops being a mirror. It ends at once if `name` is empty.
         """
         if not name:
             return

@@ -59,7 +59,10 @@ class Replica:
         self.queues: dict[str, list[LoggedIndex]] = {}
         """The index of each priority level, by the ID of the queue."""
         self.failed = False
-        """Whether applying a batch of the primary's changes has failed, so that the replica has to be reopened."""
+        """Whether the replica has to be reopened, for example because applying the primary's changes has failed.
+
+        It is also True while a batch of changes is being applied.
+        """
         self.checkpoints = Checkpoints()
         self.chore: object | None = None
         """Identifies the maintenance task that replication is waiting for; None if there is none.
@@ -73,7 +76,7 @@ class Replica:
 
     @classmethod
     async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage) -> "Replica":
-        """Recover everything in a data directory."""
+        """Open the replica in a data directory, and recover its message stores and queue indexes."""
         replica = cls(directory, await Storage.open(directory, clock, index_location))
         async with closed_on_error(replica.storage):
             await in_thread(replica._open_indexes)

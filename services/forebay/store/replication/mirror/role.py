@@ -61,7 +61,7 @@ class Mirror:
         self.accepting = False
         """Whether this pod accepts replication streams.
 
-        It does not before it is configured, once it is the primary, or while it stops.
+        It does not before its replica is first opened, while it is becoming or is the primary, or while it stops.
         """
         self.available = False
         """Whether this pod is willing to be elected as the primary."""
@@ -86,7 +86,10 @@ class Mirror:
 
     # Status
     def status(self) -> pb.ReplicaStatus:
-        """Describe the replica. Raises `UnavailableError` while it is being opened."""
+        """Return the status of this pod's replica, such as its message count and whether it may be elected.
+
+        Raises `UnavailableError` while the replica is being opened.
+        """
         volume = self.volume
         if not volume.is_open:
             raise UnavailableError(f"{self._name} is opening its data", retry_after=1.0)
@@ -113,7 +116,7 @@ class Mirror:
         return recent and not self.volume.state.incomplete and (self._name in record.members or not record.members)
 
     def heard_within(self, seconds: float) -> bool:
-        """Return whether a primary is connected and has sent something recently."""
+        """Return whether a primary is connected to this mirror, and has sent something within the last `seconds`."""
         return bool(self.following) and self._clock.monotonic() - self._heard_at < seconds
 
     @property

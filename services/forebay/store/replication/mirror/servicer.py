@@ -17,7 +17,8 @@ from forebay.store.replication.mirror.role import Mirror
 class MirrorServicer(MirrorServiceServicer):
     """The gRPC handlers of `MirrorService`, through which a Store's pods replicate and hold elections.
 
-    They authorize the caller, and pass the call to this pod's `Mirror` or `Candidate`.
+    They pass each call to this pod's `Mirror` or `Candidate`. With TLS, all calls except `Promote` are restricted to
+    the Store's own pods.
     """
 
     def __init__(self, certified: str, mirror: Mirror, candidate: Candidate, relay_offer: Callable[[], bytes]) -> None:
@@ -54,7 +55,8 @@ class MirrorServicer(MirrorServiceServicer):
     async def GetReplica(self, request: pb.GetReplicaRequest, context: Context) -> pb.GetReplicaResponse:
         """Return the status of this pod's replica.
 
-        If the request has a `fence_epoch`, first make the replica refuse primaries of earlier election terms.
+        If the request has a `fence_epoch`, a mirror is first made to refuse primaries of earlier election terms. A pod
+        that has been elected ignores that field.
         """
         self._admit(context)
         if self._candidate.won and self._mirror.volume.disk.stalled:
@@ -69,7 +71,11 @@ class MirrorServicer(MirrorServiceServicer):
         return pb.GetReplicaResponse(replica=replica)
 
     async def Promote(self, request: pb.PromoteRequest, context: Context) -> pb.PromoteResponse:
-        """Force this pod to become the primary, or report what that may lose. The Store's access rules authorize it."""
+        """Force this pod to become the primary, or only report which data that could lose.
+
+        The request's `accept_data_loss` chooses between the two. The Store's access rules decide who may make this
+        call.
+        """
         return await finished(self._candidate.promote(accept_data_loss=request.accept_data_loss))
 
     def _admit(self, context: Context) -> None:

@@ -23,7 +23,10 @@ CRC_DIGITS = 8
 
 
 def read(directory: Path) -> pb.ReplicaState | None:
-    """Return the state, or None if there is no file. Raises `SettingsError` for a file of a newer release."""
+    """Read the replica's state file in `directory`, or return None if the file does not exist.
+
+    Raises `SettingsError` if a newer release wrote the file in another format.
+    """
     try:
         content = (directory / NAME).read_bytes()
     except FileNotFoundError:
@@ -40,7 +43,7 @@ def read(directory: Path) -> pb.ReplicaState | None:
 
 
 def write(directory: Path, state: pb.ReplicaState) -> None:
-    """Store the state durably."""
+    """Write the replica's state to its state file in `directory`, and sync the file to disk."""
     text = f" {json.dumps({'version': VERSION, **MessageToDict(state)})}".ljust(SLOT_BYTES - CRC_DIGITS - 1) + "\n"
     slot = _crc(text.encode()) + text.encode()
     if not (directory / NAME).exists():

@@ -52,8 +52,8 @@ BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 class Volume:
     """A pod's data volume.
 
-    Methods raise `MessageStoreError` or `OSError`. While one method is running, no other method except `save` may be
-    called.
+    Methods raise `MessageStoreError` or `OSError`. Methods that write to the volume must not run concurrently, except
+    for `save`.
     """
 
     def __init__(self, directory: Path, service: Identity, clock: Clock, disk: DiskMonitor) -> None:
@@ -205,7 +205,10 @@ class Volume:
         return self._incoming
 
     async def missing_bytes(self, required: int) -> int:
-        """Return how much more free space the rest of a full copy needs."""
+        """Return how many more bytes must be freed on the volume to receive a full copy of the primary's data.
+
+        `required` is the size of the whole copy. The part that has already been received is subtracted.
+        """
         present = await in_thread(lambda: _size_of(self.directory / INCOMING))
         return max(0, required - present - self.replica.storage.disk.free_bytes())
 
@@ -250,7 +253,8 @@ async def leave_cluster(directory: Path) -> None:
     """Detach a data directory from its replicated Store, so that it can be used without mirrors.
 
     The directory gets a new cluster ID, which is the ID that replicas with a common history share. Data that it stores
-    from now on is thus not mistaken for data of its former replica set.
+    from now on is thus not mistaken for data of its former replica set. A directory that has never been a replica is
+    left unchanged.
     """
 
     def leave() -> None:
@@ -264,7 +268,8 @@ async def leave_cluster(directory: Path) -> None:
 def boot_id() -> str:
     """Return an ID that changes whenever the machine reboots.
 
-    A changed ID shows that writes which were not synced to disk may have been lost.
+    A changed ID shows that writes which were not synced to disk may have been lost. If the system provides no boot ID,
+    every call returns a new random one.
     """
     try:
         return BOOT_ID.read_text().strip()

@@ -69,9 +69,10 @@ class _Level:
         return next(max(seqs.start, middle) for seqs in self.unchecked if seqs.stop > middle)
 
     def learn(self, seq: int, ours: bytes, theirs: bytes) -> None:
-        """Narrow the search for divergence by comparing both replicas' message IDs at `seq`.
+        """Narrow the search for the first message that differs between the primary and the mirror.
 
-        An ID is empty if the message is gone or unreadable.
+        `ours` and `theirs` are the primary's and the mirror's message IDs at the sequence number `seq`. An ID is empty
+        if the message is gone or unreadable.
         """
         settled = range(seq, seq + 1)
         if ours and theirs:

@@ -34,10 +34,10 @@ log = structlog.stdlib.get_logger(__name__)
 INTERVAL_SECONDS = 10.0
 """Seconds between two comparisons of the mirrors with the primary."""
 COST_PER_INTERVAL = 20_000
-"""Sets the pace at which the primary compares its data with the mirrors'.
+"""Units of work that the primary may spend per `INTERVAL_SECONDS` on comparing its data with the mirrors'.
 
-The comparison pauses for a total of `INTERVAL_SECONDS` for each this many units of work. That is the work for about
-1,000 ordinary queues.
+The comparison pauses in proportion to its work to keep this pace. The value is the work for about 1,000 ordinary
+queues.
 """
 RECONNECT_SECONDS = 60.0
 """Seconds to wait for a mirror to reconnect after it was disconnected to repair its data.
@@ -66,7 +66,7 @@ class ReplicaComparison:
         self._comparing = asyncio.Lock()
 
     async def run(self) -> None:
-        """Compare periodically, until cancelled."""
+        """Periodically compare the mirrors' data with the primary's, until cancelled."""
         while True:
             await self._clock.sleep(INTERVAL_SECONDS)
             await self.compare()
@@ -74,7 +74,8 @@ class ReplicaComparison:
     async def compare(self) -> None:
         """Compare each in-sync mirror's data with the primary's, and repair the mirrors that differ.
 
-        A mirror that falls out of sync during the comparison is skipped.
+        A mirror is skipped if it falls out of sync during the comparison, or if its release cannot be compared. Nothing
+        is repaired while the primary has unresolved damage of its own.
         """
         async with self._comparing:
             began = self._clock.wall()

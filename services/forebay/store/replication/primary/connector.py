@@ -32,7 +32,7 @@ HANDSHAKE_SECONDS = 30.0
 STEP_SYNCS = 4
 """Number of disk syncs that a mirror may need to store one batch of changes."""
 STALE_EPOCH = "STALE_EPOCH"
-"""The reason with which a mirror refuses a primary that has been replaced."""
+"""The error reason that a mirror returns to a primary which a newer primary has replaced."""
 
 Connect = Callable[[str], AbstractAsyncContextManager[MirrorServiceStub]]
 """Function that opens a new connection to the named pod, which may have another address by now.

@@ -16,8 +16,8 @@ from forebay.store.replication.salvage import readable
 class DamageSurvey:
     """Determines which messages are affected by disk damage on the primary.
 
-    Create it before the queues are opened. Until then, a message that is missing from a damaged index file may have
-    been lost. Afterwards, it may simply have been consumed.
+    Create it before the queues are opened, because it notes which messages are missing from damaged index files. Once
+    the queues run, a message may also be missing because it was consumed.
     """
 
     def __init__(self, replica: Replica) -> None:

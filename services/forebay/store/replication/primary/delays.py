@@ -17,7 +17,7 @@ LATE_COMMITS = 3
 
 
 class Delays:
-    """The time that commits have waited for each mirror."""
+    """Tracks how long the primary's commits wait for each mirror, to detect slow mirrors."""
 
     def __init__(self, clock: Clock) -> None:
         self.seconds: dict[str, float] = {}

@@ -19,9 +19,9 @@ A slice ends once it has this many ranges of consecutive sequence numbers. It ca
 end of an index segment.
 """
 WINDOW_COST = 20
-"""The estimated fixed CPU cost of comparing one slice of a queue between replicas.
+"""The estimated fixed CPU cost of comparing one slice of a queue between replicas, in arbitrary units.
 
-In the same unit, each range of consecutive messages in the slice costs 1, and each named counter costs a half.
+Each range of consecutive messages in the slice adds 1 unit, and each of the queue's named counters adds half a unit.
 """
 PART_COST = 2000
 """Limits how much data is compared between replicas at once, in the units of `WINDOW_COST`.

@@ -59,7 +59,7 @@ class Probe:
         return perf_counter() - began
 
     def close(self) -> None:
-        """Close the file after the last sync, without waiting for it."""
+        """Close the temporary file in the background, once any sync in progress has finished."""
         self._thread.submit(lambda: self._file and self._file.close())
         self._thread.shutdown(wait=False)
 
@@ -72,9 +72,9 @@ class DiskMonitor:
     """
 
     def __init__(self, directory: Path, saving_indexes: Callable[[], int] = int) -> None:
-        """Monitor the volume of `directory`.
+        """Create a monitor for the volume that contains `directory`.
 
-        `saving_indexes` returns the number of indexes that a trim of the write-ahead log is writing.
+        `saving_indexes` returns how many queue indexes are being saved in order to trim the write-ahead log.
         """
         self._directory = directory
         self._saving_indexes = saving_indexes
@@ -125,7 +125,7 @@ class DiskMonitor:
 
     @property
     def failing(self) -> bool:
-        """Whether the disk is stalled, or so slow that a primary should hand over."""
+        """Whether the disk is stalled, or so slow that a primary should let a mirror take over."""
         return self.stalled or min(self._samples) >= FAILING_SECONDS
 
     def degradations(self, subject: str) -> list[Degradation]:

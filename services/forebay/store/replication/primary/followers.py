@@ -53,7 +53,7 @@ class Followers:
         If so, the mirrors may have the only copies of its messages, and must not be changed to match the primary.
         """
         self.local_write: LocalWrite | None = None
-        """The commit that the primary is writing to its own disk."""
+        """Tracks the duration of the commit that the primary is writing to its own disk; None if there is none."""
         self._bodies = bodies
         self._leading = True
         self._running: set[str] = set()
@@ -81,7 +81,7 @@ class Followers:
             index.set_follower(changes.LevelRecorder(uid, level, self.pending))
 
     def check_empty(self, uid: str) -> bool:
-        """Check a closed queue whose files contain no messages, and return whether that is to be expected.
+        """Return whether it is normal that the files of a closed queue contain no messages.
 
         If this process has written messages to the queue, its files must have been lost. In that case, report the loss
         and return False.
@@ -141,7 +141,7 @@ class Followers:
     def take_pause(self) -> float:
         """Return how many seconds publishers should pause so that the in-sync mirrors can keep up.
 
-        This is the longest pause that any of those mirrors has requested since the last call.
+        The longest of those mirrors' latest requests is returned. The requests are then cleared.
         """
         longest = 0.0
         for link in self.in_sync.links.values():
@@ -152,7 +152,7 @@ class Followers:
 
     @property
     def store_moves(self) -> bool:
-        """Whether all mirrors can apply a move of messages between two queues atomically.
+        """Whether all connected mirrors can apply a move of messages between two queues atomically.
 
         They must all support that, and be in sync. A mirror that is still catching up could miss the removal from the
         source queue.
@@ -160,7 +160,10 @@ class Followers:
         return all(link.accepts_moves and link.in_sync for link in self.in_sync.links.values())
 
     def leads(self, resume: Callable[[], None]) -> bool:
-        """Return whether this pod is certainly still the primary. If not, call `resume` once it is."""
+        """Return whether this pod is certain that it is still the primary.
+
+        If the result is False, `resume` is called when the pod can be certain again.
+        """
         return self._leading and self.in_sync.leads(resume)
 
     async def unfenced(self) -> None:

@@ -36,11 +36,15 @@ from forebay.store.replication.steps import Request, Step
 log = structlog.stdlib.get_logger(__name__)
 
 HEARTBEAT_SECONDS = 1.0
-"""Interval of heartbeats, checkpoints and Lease renewals."""
+"""Seconds between the primary's heartbeats to its mirrors, and between its renewals of the Lease.
+
+The primary also checks at this interval whether a replication checkpoint is due.
+"""
 REJOIN_SECONDS = 2.0
 """Seconds that commits wait for a disconnected in-sync mirror to reconnect and catch up.
 
-After that, the mirror is removed from the in-sync set.
+After that, the mirror is removed from the in-sync set. A mirror that has stalled, or fails to reconnect, is removed
+without this wait.
 """
 LEASE_SAFE_FRACTION = LeaseSettings.safe_part
 """Fraction of the Lease's duration for which a primary assumes that it has not been replaced.
@@ -53,7 +57,7 @@ Save = Callable[[Position, pb.ReplicaSetRecord], Awaitable[None]]
 
 
 class InSyncSet:
-    """Sends each batch of changes to the in-sync mirrors, and decides when the batch counts as committed.
+    """Sends each batch of changes to the connected mirrors, and decides when the batch counts as committed.
 
     It works only while its `run` method is running.
     """
@@ -68,7 +72,7 @@ class InSyncSet:
         on the new number.
         """
         self.term = lease.record
-        """This primary's name, epoch and cluster."""
+        """The Lease as it was when this pod became the primary, with the pod's name, election term and cluster ID."""
         self.links: dict[str, Link] = {}
         self.window_bytes = MAX_WINDOW_BYTES
         """Bytes by which a mirror that is catching up may lag before commits slow down to its pace."""
@@ -124,7 +128,7 @@ class InSyncSet:
 
     @property
     def members(self) -> tuple[str, ...]:
-        """This pod, and the connected mirrors that could be elected now."""
+        """The names of the in-sync replicas: this primary, and the connected mirrors that could be elected now."""
         recorded = self._lease.record.members
         return self.term.holder, *(name for name in recorded if name in self.links and self.links[name].in_sync)
 
@@ -162,7 +166,8 @@ class InSyncSet:
     def leads(self, resume: Callable[[], None] | None = None) -> bool:
         """Return whether this pod is certainly still the primary, because no other can have been elected yet.
 
-        If the result is False, `resume` is called when that becomes certain again.
+        It is also False after a handover, and while damage blocks commits. If the result is False, `resume` is called
+        when it becomes True again.
         """
         stopped = self._handed_over or (self._damage.pending and self.fenced)
         if not stopped and self._clock.monotonic() < max(self._valid_until, self._vouched_until):
@@ -182,7 +187,7 @@ class InSyncSet:
 
     # Steps
     def send(self, link: Link, step: Step) -> None:
-        """Send one batch of changes (a step) to one mirror."""
+        """Send one batch of changes (a step) to one mirror, unless damage in the primary's data prevents that."""
         self._send(self._receivers([link]), step)
 
     def query(self, links: Collection[Link], step: Step) -> int:
@@ -193,7 +198,10 @@ class InSyncSet:
         return self._send(links, step)
 
     def broadcast(self, step: Step) -> None:
-        """Send one batch of changes (a step) to all mirrors. The next commit includes it."""
+        """Send one batch of changes (a step) to all connected mirrors. The next commit includes it.
+
+        Nothing is sent while damage in the primary's data prevents that; see `_receivers`.
+        """
         self._last_change = self._send(self._receivers(self.links.values()), step)
         self._uncommitted_bytes += max((link.last_step_bytes for link in self.links.values()), default=0)
 

@@ -14,7 +14,10 @@ from forebay.store.replication.primary.disk_monitor import DiskMonitor
 from forebay.store.replication.steps import Request
 
 STALL_SECONDS = 5.0
-"""Seconds for which a mirror may leave a batch of changes unacknowledged before it counts as failed."""
+"""Seconds for which a mirror that owes an acknowledgement may stay silent before it counts as failed.
+
+The limit is longer while the primary's own disk is slow; see `answer_timeout`.
+"""
 STALL_SYNCS = 8
 """A mirror may take this many times as long to answer as the primary's own disk takes to sync.
 
@@ -31,11 +34,11 @@ def answer_timeout(disk: DiskMonitor) -> float:
 
 
 class LinkError(Exception):
-    """Replication to a mirror has ended, for the reason given."""
+    """The replication stream to a mirror has failed. The error's message gives the reason."""
 
 
 class ReplicateCall(Protocol):
-    """A gRPC call of `Replicate`."""
+    """The interface of the streaming gRPC call `Replicate`, on which the primary sends changes to a mirror."""
 
     async def write(self, request: bytes) -> None:
         """Send a serialized `FollowRequest`."""

@@ -28,7 +28,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class ServiceLinks(NamedTuple):
-    """What a primary needs from the service that runs the queues."""
+    """Callbacks through which the primary's replication code calls the Store service, which runs the queues."""
 
     on_copies: Callable[[int], None]
     """Callback that receives the number of replicas that hold every commit, whenever it may have changed."""
@@ -39,7 +39,7 @@ class ServiceLinks(NamedTuple):
 
 
 class Primary:
-    """The replication tasks of a pod that has won an election."""
+    """Runs the replication tasks of the pod that has been elected as the Store's primary."""
 
     def __init__(
         self,
