@@ -4,7 +4,10 @@ from forebay.runtime.errors import ForebayError
 
 
 class StartError(ForebayError):
-    """Temporary services did not start. The message names the missing part, or has their output."""
+    """The temporary services for a test failed to start.
+
+    The message says what is missing, or includes the services' output.
+    """
 
 
 class StoreStartError(ForebayError):

@@ -1,7 +1,7 @@
 """Reads and writes the manifests of temporary test services.
 
-They are parsed by the same code as in `forebay validate`, and written in a form that `forebay up` of any release can
-read.
+If PyYAML is installed, files are parsed by the same code as in `forebay validate`. Manifests are written in a form that
+`forebay up` of any release can read.
 """
 
 import json
@@ -18,7 +18,7 @@ from forebay.testing.manifests import Manifest, Resource
 from forebay.util.library_log import LibraryLogger
 
 _WORD = re.compile(r"[-+]?\.?\w[-+.\w]*", re.ASCII)
-"""Text that needs no quotes anywhere in YAML."""
+"""Regular expression for simple words that are valid without quotes anywhere in a YAML document."""
 
 log = LibraryLogger(__name__)
 
@@ -33,7 +33,10 @@ class _Unquoted(str):
 
 
 def read_manifests(manifests: Iterable[Manifest]) -> list[Resource]:
-    """Return copies of the resources in mappings, files and directories. Raises `StartError`."""
+    """Load the resources from manifests that are given as mappings, files or directories.
+
+    Mappings are copied. Raises `StartError`.
+    """
     found: list[Resource] = []
     paths: list[Path] = []
     for manifest in manifests:
@@ -96,7 +99,7 @@ def _resources_in(document: object, location: str) -> list[Resource]:
 
 
 def format_manifests(resources: Iterable[Resource]) -> str:
-    """Return the resources as YAML in ASCII, with a line for each."""
+    """Format the resources as an ASCII YAML stream, with one single-line document for each resource."""
     return "\n---\n".join(map(_format, resources))
 
 

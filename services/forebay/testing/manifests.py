@@ -45,7 +45,7 @@ def default_resources() -> list[Resource]:
 
 
 def services_in(resources: Iterable[Resource]) -> list[Resource]:
-    """Return the resources that run as services."""
+    """Return the resources that define a Forebay service, such as a Store or a Router."""
     return [item for item in resources if item["kind"] in DEFAULT_PORTS and _is_forebay(item)]
 
 

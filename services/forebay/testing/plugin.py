@@ -32,9 +32,10 @@ def forebay_store(request: pytest.FixtureRequest) -> Iterator[TemporaryStore]:
 
 @pytest.fixture
 def forebay_services(request: pytest.FixtureRequest) -> Iterator[TemporaryServices]:
-    """Run the manifests of the closest `pytest.mark.forebay_services`, or else one service of each kind but Shovel.
+    """A pytest fixture that runs temporary Forebay services for one test.
 
-    A relative path begins at the directory of the test's file.
+    It runs the manifests given in the `pytest.mark.forebay_services` that is closest to the test. Relative paths are
+    resolved from the directory of the test's file. Without manifests, it runs one service of each kind except Shovel.
     """
     marker = request.node.get_closest_marker("forebay_services")
     manifests = marker.args if marker else ()

@@ -117,7 +117,10 @@ class TemporaryServices:
         return f"{HOST}:{self._port_of(self._service(kind, name), listener)}"
 
     def secret(self, kind: str, name: str | None = None) -> Path:
-        """Return a directory like the mounted Secret of a service's client, for `from_secret`. See `address_of`."""
+        """Return a directory that imitates the mounted Kubernetes Secret with a service's connection details.
+
+        Pass it to a client's `from_secret`. The arguments are as in `address_of`.
+        """
         address = self.address_of(kind, name)
         directory = self._path("secrets") / f"{name_of(self._service(kind, name))}-{kind.lower()}"
         if not directory.exists():
@@ -172,7 +175,7 @@ class TemporaryServices:
             self._process = None
 
     def start(self) -> None:
-        """Start the services again after `stop`, and wait until they are ready.
+        """Start the services again after `stop`, and wait until all but the Shovels are ready.
 
         An existing client takes up to three seconds to reconnect. Until then, its calls that are not retried fail.
 

@@ -32,12 +32,12 @@ class TemporaryStore(TemporaryServices):
     def __init__(
         self, queues: Mapping[str, Mapping[str, Any]] | Iterable[str] = (), spec: Mapping[str, Any] | None = None
     ) -> None:
-        """Describe the Store.
+        """Configure the temporary Store. It starts when the `with` block is entered.
 
         Args:
             queues: Queue names, or the `spec` of each StoreQueue by name, without `storeRef`. Clients can
                 also declare their own.
-            spec: Fields of the Store's `spec`, except `listeners`. By default, it does not sync to disk.
+            spec: Fields of the Store's `spec`, except `listeners`. By default, the Store does not sync to disk.
         """
         super().__init__()
         names = [queues] if isinstance(queues, str) else queues
