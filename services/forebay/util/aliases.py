@@ -30,7 +30,7 @@ def renamed(**names: str) -> Callable[[T], T]:
 
 
 def former_attribute(current: str) -> Any:
-    """Return a property that reads and writes the attribute `current`."""
+    """Return a property that serves as the old name of the renamed attribute `current`, and can read and set it."""
 
     def assign(instance: object, value: object) -> None:
         setattr(instance, current, value)

@@ -31,10 +31,7 @@ def is_google(uri: str) -> bool:
 
 
 def is_azure_or_google(uri: str) -> bool:
-    """Return whether a URI is on Azure or Google Cloud Storage.
-
-    Forebay supports these two only for Delta tables and backups.
-    """
+    """Return whether a URI is on Azure or Google Cloud Storage."""
     return is_azure(uri) or is_google(uri)
 
 

@@ -4,6 +4,6 @@ from pathlib import Path
 
 
 def examples_root() -> Path:
-    """Return the wheel's copy of the examples or, in an editable install, those of the checkout."""
+    """Return the directory of Forebay's examples: in the installed package, or else in the source checkout."""
     package = Path(__file__).parents[1]
     return package / "examples" if (package / "examples").is_dir() else package.parents[1] / "examples"

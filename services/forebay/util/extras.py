@@ -27,5 +27,8 @@ def _requirements() -> list[str]:
 
 
 def install_hint(extra: str) -> str:
-    """Return the remedy for a missing extra. It ends with the command, so that it is easy to copy."""
+    """Return a message that tells the user how to install a missing extra (optional dependencies).
+
+    It ends with the shell command, so that the command is easy to copy.
+    """
     return f"Install the {extra} extra: {install_command(extra)}"

@@ -41,7 +41,7 @@ def can_sync_file_system(path: os.PathLike[str]) -> bool:
 
 
 def sync_file_system(descriptor: int) -> None:
-    """Make all files and names on the file system of a descriptor durable. Raises `OSError`."""
+    """Flush all files and directories of the file system that contains `descriptor` to disk. Raises `OSError`."""
     library = _library()
     assert library  # noqa: S101 - the caller has asked `can_sync_file_system`
     if library.syncfs(descriptor):

@@ -1,4 +1,4 @@
-"""Lazy package exports, which keep the start-up of a program that uses few of them short."""
+"""Imports a package's public names on first use, so that a program that needs few of them starts quickly."""
 
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -23,9 +23,10 @@ def lazy_exports(package: str, modules: Mapping[str, str]) -> Callable[[str], ob
 
 
 def export_lazily(package: str, exports: Mapping[str, Sequence[str]]) -> None:
-    """Set a package's `__all__`, `__getattr__` and `__dir__` from a table of the names that each module provides.
+    """Make a package import its public names on first use, by setting its `__all__`, `__getattr__` and `__dir__`.
 
-    For type checkers, the package also imports each as `from module import Name as Name` under `if TYPE_CHECKING`.
+    `exports` maps each module to the names that it provides. For type checkers, the package must also import each name
+    as `from module import Name as Name` under `if TYPE_CHECKING`.
     """
     modules = {name: module for module, names in exports.items() for name in names}
     names = sorted(modules)

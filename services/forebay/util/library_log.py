@@ -1,4 +1,7 @@
-"""The logger of code that runs inside other people's programs. It uses only the standard `logging` module."""
+"""Logging for Forebay's library code, which runs inside users' applications.
+
+It uses only the standard `logging` module.
+"""
 
 import logging
 

@@ -21,7 +21,7 @@ class MisuseError(TypeError, AttributeError):
 
 
 def not_bytes(name: str, value: object, conversion: str = "str.encode") -> TypeError:
-    """Return the error for an argument that must be bytes."""
+    """Return a `TypeError` that says that the argument `name` must be bytes, and suggests `conversion`."""
     return TypeError(f"{name} is of type {type(value).__name__}: use bytes, e.g. from {conversion}")
 
 
@@ -33,13 +33,13 @@ def refuse_text(name: str, value: T, conversion: str = "str.encode") -> T:
 
 
 def refuse_single(name: str, payloads: object) -> None:
-    """Raise `TypeError` for a single payload in place of a list."""
+    """Raise `TypeError` if `payloads` is a single nonempty string or bytes value instead of a list of payloads."""
     if isinstance(payloads, _STRINGS) and payloads:
         raise TypeError(f"{name} is a single {type(payloads).__name__}: use a list of bytes, such as [b'21.5']")
 
 
 def check_payloads(name: str, payloads: object) -> None:
-    """Raise `TypeError` for a single payload in place of a list, or for a list of text.
+    """Raise `TypeError` if `payloads` is a single payload instead of a list, or is a list of `str`.
 
     Only the first item is examined, so that the cost does not grow with the batch.
     """
@@ -50,7 +50,10 @@ def check_payloads(name: str, payloads: object) -> None:
 
 
 def check_separate(name: str, arguments: Iterable[T]) -> Iterable[T]:
-    """Return the values of a `*` parameter. Raises `TypeError` if they were passed as one list."""
+    """Check the values of a variadic (`*args`) parameter, and return them.
+
+    Raises `TypeError` if one of them is a list, which means that the caller forgot to unpack it.
+    """
     if any(isinstance(argument, _LISTS) for argument in arguments):
         raise TypeError(f"{name} are separate arguments: write * before the list")
     return arguments

@@ -27,9 +27,10 @@ def is_mixed_installation() -> bool:
 
 @cache
 def report_mixed_installation() -> None:
-    """Print a warning, once, if `forebay-client` of another version has overwritten files of `forebay`.
+    """Print a warning, once, if installing or removing `forebay-client` has changed the files of `forebay`.
 
-    This is not an error, because some combinations of versions work.
+    This is not an error, because some combinations of versions work. After the warning, an uncaught exception is
+    reported without its traceback.
     """
     if is_mixed_installation():
         sys.stderr.write(f"{PROBLEM}\n")

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 UNSUPPORTED = frozenset({errno.EOPNOTSUPP, errno.EINVAL, errno.ENOSYS})
-"""Error numbers by which a kernel or file system declines an operation."""
+"""The `errno` values that mean that the kernel or file system does not support an operation."""
 ZERO_BLOCK = 1 << 20
 
 
@@ -41,7 +41,7 @@ def sync_data(descriptor: int) -> None:
 
 
 def open_descriptors() -> list[int]:
-    """Return the numbers of this process's open files."""
+    """Return this process's open file descriptors."""
     return list(map(int, os.listdir("/proc/self/fd" if os.path.isdir("/proc/self/fd") else "/dev/fd")))
 
 

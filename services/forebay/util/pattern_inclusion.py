@@ -111,10 +111,10 @@ class _Automaton:
                 yield from (edge for low, high in required[1] for edge in (low, min(high + 1, sys.maxunicode)))
 
     def _closure(self, pending: list[int], *anchors: str) -> States:
-        """Return the automaton states that are reachable from the states `pending` without consuming a character.
+        """Return the automaton states that can be reached from `pending` without consuming a character.
 
-        `anchors` names the regex anchors (start, end) that hold at this point in the text. A state that needs the start
-        anchor is left out if that anchor does not hold.
+        `anchors` names the regex anchors (start, end) that hold at this point in the text. The result has only the
+        states that wait for a character or for the end of the text.
         """
         seen = set()
         waiting = set()

@@ -19,7 +19,10 @@ def printable_line(text: str) -> str:
 
 
 def printable_json(text: str) -> str:
-    """Escape the control characters that JSON allows unescaped. The value does not change."""
+    """Make JSON text safe to print, by escaping the control characters that JSON allows to be unescaped.
+
+    The result parses to the same value.
+    """
     return _IN_TEXT.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
 
 

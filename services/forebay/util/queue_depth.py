@@ -1,7 +1,4 @@
-"""Computes the total number and size of a Store queue's messages, across all of their states.
-
-Everything that displays a queue uses these totals.
-"""
+"""Computes the total number and size of a Store queue's messages, across all of their states."""
 
 from operator import attrgetter
 from typing import Protocol

@@ -12,7 +12,7 @@ INLINE_PREFIX = "base64:"
 
 
 class Kind(Enum):
-    """The type of an option's value. The job has a parser for each type."""
+    """The type of an option's value, which determines how the job parses it. A `FLAG` takes no value."""
 
     FLAG = auto()
     TEXT = auto()
@@ -34,7 +34,7 @@ class Kind(Enum):
 
 @dataclass(frozen=True)
 class Option:
-    """An option of a job."""
+    """The definition of one command-line option of a Spark job."""
 
     flag: str
     metavar: str
@@ -64,7 +64,7 @@ class Option:
     If so, `forebay spark` uses the same default address as the other `forebay` commands.
     """
     is_job_only: bool = False
-    """Whether only the job itself has the option, and `forebay spark` does not."""
+    """Whether only the Spark job's own parser accepts the option, and the `forebay spark` command does not."""
     field: str = ""
     """The attribute of a Compaction's `spec.archive` that sets the option."""
 

@@ -50,14 +50,11 @@ class SpillUsage(NamedTuple):
     is 0 if there is no such backlog.
     """
     subscription_bytes: int = 0
-    """The bytes that a compaction could compress in a single durable subscription.
-
-    If there are several subscriptions, it is the largest of their values.
-    """
+    """The largest number of bytes that a compaction could compress in any one durable subscription."""
 
     @property
     def percent(self) -> int | None:
-        """The used part of the memory; None without a limit."""
+        """The percentage of the Redis memory limit that is in use; None if there is no known limit."""
         return min(100, 100 * self.used_bytes // self.limit_bytes) if self.limit_bytes else None
 
     @property

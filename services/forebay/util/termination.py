@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import NoReturn
 
 SIGNAL_EXIT_BASE = 128
-"""The exit status after a signal is this plus the signal number."""
+"""The number that is added to a signal's number to give the exit status of a process that it ended."""
 TERMINATION_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 
 _cleanups: list[Callable[[], None]] = []
@@ -46,7 +46,7 @@ def always_cleaning_up(cleanup: Callable[[], None]) -> Iterator[None]:
 
 @contextmanager
 def on_exit_now(cleanup: Callable[[], None]) -> Iterator[None]:
-    """Call `cleanup` if `exit_now` ends the process during the block. That can happen in any thread."""
+    """Call `cleanup` if any thread ends the process with `exit_now` while the `with` block runs."""
     _cleanups.append(cleanup)
     try:
         yield

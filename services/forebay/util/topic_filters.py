@@ -7,7 +7,10 @@ Levels = Sequence[str]
 
 
 def covers(wide: Levels, narrow: Levels) -> bool:
-    """Return whether a filter matches a topic, or every topic of another filter."""
+    """Return whether the MQTT topic filter `wide` matches every topic that `narrow` matches.
+
+    `narrow` is either a topic or another filter.
+    """
     if wide[0] in ("+", "#") and narrow[0].startswith("$"):
         return False
     for at, level in enumerate(wide):

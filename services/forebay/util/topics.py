@@ -16,6 +16,6 @@ def swap_separators(text: str) -> str:
 def is_plain_name(name: str) -> bool:
     """Return whether a name is safe to use as one level of an MQTT topic.
 
-    It must have no wildcard or slash, and must not start with `$`.
+    It must not be empty, start with `$`, or contain a slash or a wildcard (`+`, `#` or `*`).
     """
     return bool(name) and not name.startswith("$") and set(name).isdisjoint("/+#*")
