@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:bb367bd0cca2f957da6ee704ec1543c9bbcd5fb74dc1b4292f1c3746b367bbf2
+    forebay.dev/checksum: sha256:1960d94f1bca84ed7d01f28fce2d9f3b2ef69be14f970f7693464c5d559fca19
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1051,8 +1051,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -1100,7 +1100,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1128,7 +1129,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1840,7 +1842,7 @@ spec:
                     maximum: 100
                     default: 60
                   rateLimitThreshold:
-                    description: Queue utilization at which clients' first announces are rate limited.
+                    description: Fill level of the forwarding queue at which clients' first announces are rate limited.
                     type: integer
                     minimum: 1
                     maximum: 100
@@ -1861,7 +1863,8 @@ spec:
                     maximum: 1000000
                     default: 200
                   throttleThreshold:
-                    description: Queue utilization at which each announce is sent to at most `throttleTop` forwarders.
+                    description: Fill level of the forwarding queue at which throttling starts. Each announce is then sent
+                      to at most `throttleTop` upstream trackers.
                     type: integer
                     minimum: 1
                     maximum: 100
@@ -1893,8 +1896,9 @@ spec:
                       message: expected 1m to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 5m
                   suspension:
-                    description: Longest time between attempts to reach a failing upstream tracker. A tracker is also suspended
-                      for this long if it answers HTTP 429 without a retry time.
+                    description: Longest time between attempts to reach a failing upstream tracker, unless the tracker asks
+                      for a longer wait. A tracker is also suspended for this long if it answers HTTP 429 without a retry
+                      time.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1933,7 +1937,7 @@ spec:
                   overflow:
                     description: Action when the queue of announces to forward is full. With `drop`, a client's first announce
                       is refused with a retry time, and its later announces are not forwarded. With `spill`, the announces
-                      wait in the Spill, in order.
+                      wait in the Spill, in order. While the Spill is full or unavailable, `spill` acts like `drop`.
                     type: string
                     enum:
                     - drop
@@ -2093,7 +2097,7 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               revision:
-                description: Revision of the most recently written service configuration.
+                description: Revision number of the configuration that the operator most recently wrote for the service.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2102,8 +2106,8 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that are listed in this namespace, but that this service refuses whatever its access
-                  rules say.
+                description: Names of the clients whose certificates this service refuses, regardless of its access rules.
+                  Each is listed in the `clients` of some service in this namespace.
                 type: array
                 items:
                   type: string
@@ -2128,7 +2132,8 @@ spec:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected enabled/total, e.g. 2/3
               queued:
-                description: Number of forwarding jobs that wait for a worker. Rounded to two significant digits.
+                description: Number of announces that wait to be forwarded to upstream trackers. Rounded to two significant
+                  digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

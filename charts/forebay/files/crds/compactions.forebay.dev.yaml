@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1efc81d869833ec174171221425c48bd876f041ba9f6cad1e5437137166d0a5c
+    forebay.dev/checksum: sha256:b75197a9b15fa999843182a3310bebf26dfcf3d7e105d2a7443dbae522ef643b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -196,10 +196,10 @@ spec:
                 properties:
                   size:
                     description: Amount of waiting data at which a run starts. For `archive`, it is the size of the ready
-                      messages in one queue. For `compact-spill`, it is the size of one backlog's entries that are not packed
-                      (compressed) yet. An Outfeed's entries have about 70 bytes each. While its backlog exceeds `limits`,
-                      the packed entries count too. Whatever the size, `compact-spill` also runs when the Spill is three quarters
-                      full and a tenth of its memory can be packed. Such a run does not apply `limits`.
+                      messages in one queue. For `compact-spill`, it is the size of one backlog's uncompressed entries. An
+                      Outfeed's entries have about 70 bytes each. While an Outfeed's backlog exceeds `limits`, its compressed
+                      entries count too. Whatever the size, `compact-spill` also runs when the Spill is three quarters full
+                      and a tenth of its memory holds compressible data. Such a run does not apply `limits`.
                     anyOf:
                     - type: integer
                     - type: string
@@ -269,9 +269,9 @@ spec:
                         ''''))].all(size, !size.isLessThan(quantity(''4000'')) && !size.isGreaterThan(quantity(''1000000000000'')))'
                       message: expected 4KB to 1TB, as a number with a unit, e.g. 10MB or 16MiB
               keepMessageIds:
-                description: Whether an Outfeed's packed backlogs keep the message IDs. Only for `compact-spill`. The Outfeed
-                  does not need them. Set it if a program reads the column `message_id` of the Spark data source `forebay.spill`.
-                  The backlogs then shrink less.
+                description: Whether an Outfeed's backlogs keep their message IDs when they are compressed. Only for `compact-spill`.
+                  The Outfeed does not need the IDs, and they make the backlogs shrink less. Keep them if a program reads
+                  the column `message_id` of the Spark data source `forebay.spill`.
                 type: boolean
               archive:
                 description: The queues to archive. Required for `archive`.
@@ -308,9 +308,9 @@ spec:
                         ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''10000000000'')))'
                       message: expected 1MB to 10GB, as a number with a unit, e.g. 10MB or 16MiB
                   allowDataLoss:
-                    description: Whether a run succeeds although it finds a new gap, which is a range of messages that the
-                      archive lacks. The job then also continues with a queue that was restored or created again. Gaps are
-                      recorded and reported either way.
+                    description: 'Whether a run succeeds even if it finds a new gap: a range of messages missing from the
+                      archive. If true, the job also keeps archiving a queue that was restored or recreated. Gaps are recorded
+                      and reported either way.'
                     type: boolean
                     default: false
                   clearGapsUntil:
@@ -401,7 +401,8 @@ spec:
                         + '0s').getMilliseconds()) <= 3153600000000
                       message: expected 1d to 36500d, as a number with a unit, e.g. 500ms, 5m or 10d
                   dropBodies:
-                    description: Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed.
+                    description: Whether to omit a message's raw body from the table if it was parsed with `bodySchema` without
+                      errors. Such messages cannot be replayed.
                     type: boolean
                   retention:
                     description: 'Time for which replaced files are kept for readers of older snapshots. Default: the table''s
@@ -534,8 +535,8 @@ spec:
                       By default, the stored value is kept.
                     type: boolean
                   revert:
-                    description: Whether the backfill may restore an older definition of a column, which the table's schema
-                      has since replaced.
+                    description: Whether the backfill may change a column back to a definition from an earlier version of
+                      the schema.
                     type: boolean
                   queues:
                     description: Queues that the rows were archived from. All if omitted.
@@ -756,9 +757,10 @@ spec:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
                       message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
-                    description: 'Java heap size of the driver. Default: 1GiB, or 512MiB in the SparkApplication of a small
-                      archive. The pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB
-                      and 1 GiB, depending on the job.'
+                    description: 'Java heap size of the driver. Default: 1GiB. In a SparkApplication that archives a single
+                      Store, the default is 512MiB if `cores` is 1 and the Store''s message size limit is at most 16MiB. The
+                      pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB and 1 GiB, depending
+                      on the job.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -808,9 +810,10 @@ spec:
                     - rule: self.matches("^([1-9][0-9]{0,5}m|[1-9][0-9]{0,3}(\\.[0-9]{1,3})?)$")
                       message: expected a CPU quantity, e.g. 100m or 1.5
                   memory:
-                    description: 'Java heap size of each executor. Default: 1GiB, or 512MiB in the SparkApplication of a small
-                      archive. The pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB
-                      and 1 GiB, depending on the job.'
+                    description: 'Java heap size of each executor. Default: 1GiB. In a SparkApplication that archives a single
+                      Store, the default is 512MiB if `cores` is 1 and the Store''s message size limit is at most 16MiB. The
+                      pod gets 40% more memory for Python. That extra memory has a minimum of between 384 MiB and 1 GiB, depending
+                      on the job.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -1787,8 +1790,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -1836,7 +1839,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1864,7 +1868,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -2274,8 +2279,8 @@ spec:
                           minimum: 0
                           maximum: 9007199254740992
                         missingMessages:
-                          description: Number of messages that the archive lacks because of uncleared gaps, as far as they
-                            can be counted.
+                          description: Number of messages that are known to be missing from the archive. It covers the recorded
+                            gaps that an administrator has not cleared, as far as their size is known.
                           type: integer
                           minimum: 0
                           maximum: 9007199254740992
@@ -2316,8 +2321,8 @@ spec:
                     - Change
                     - Continuous
                   packOnly:
-                    description: True if the run was started because the Spill was filling up. Such a run only compresses
-                      backlogs, and does not apply `limits`.
+                    description: True if the run only compresses backlogs, and does not apply `limits`. Such a run starts
+                      when the Spill or a backlog is filling up, or when a durable subscription reaches the threshold.
                     type: boolean
                   generation:
                     description: The resource's `metadata.generation` at the time that the run was started.
@@ -2376,8 +2381,9 @@ spec:
                     default: ''
                   figures:
                     description: 'Statistics reported by the job: entries and bytes read and written, drops by reason, and
-                      duration. For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the size of all backlogs
-                      in Redis. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog` have the ten largest, by name.'
+                      duration. For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the total size of the
+                      backlogs in Redis before and after the run. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog`
+                      map the names of the ten largest backlogs to their sizes.'
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     default: {}
@@ -2427,8 +2433,8 @@ spec:
                       - Change
                       - Continuous
                     packOnly:
-                      description: True if the run was started because the Spill was filling up. Such a run only compresses
-                        backlogs, and does not apply `limits`.
+                      description: True if the run only compresses backlogs, and does not apply `limits`. Such a run starts
+                        when the Spill or a backlog is filling up, or when a durable subscription reaches the threshold.
                       type: boolean
                     generation:
                       description: The resource's `metadata.generation` at the time that the run was started.
@@ -2487,8 +2493,9 @@ spec:
                       default: ''
                     figures:
                       description: 'Statistics reported by the job: entries and bytes read and written, drops by reason, and
-                        duration. For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the size of all backlogs
-                        in Redis. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog` have the ten largest, by name.'
+                        duration. For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the total size of the
+                        backlogs in Redis before and after the run. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog`
+                        map the names of the ten largest backlogs to their sizes.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                       default: {}

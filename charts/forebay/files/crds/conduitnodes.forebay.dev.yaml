@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:460ed40c1493c4c60e87d2b001cb7c702e33049494cef51738e03f2a457872ff
+    forebay.dev/checksum: sha256:d46f33e6bab5bf5e0f674af46fd813737f53b470bd8553256fbffc7f4d4af864
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1041,8 +1041,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -1090,7 +1090,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1118,7 +1119,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1587,9 +1589,9 @@ spec:
                       message: expected 1s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 30s
                   timeout:
-                    description: Maximum time after startup for which publishers wait until the node has found its peers and
-                      their subscriptions. It applies to the `block` and `spill` policies, if the node has `peers`, other
-                      replicas or a multicast group.
+                    description: Maximum time after startup that publishers wait for the node to find its peers and their
+                      subscriptions. Only publishers with the congestion policy `block` or `spill` wait, and only if the node
+                      has `peers`, other replicas or a multicast group.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1621,9 +1623,9 @@ spec:
                   message: expected 0s to 24h, as a number with a unit, e.g. 500ms, 5m or 10d
                 default: 5s
               resumePeriod:
-                description: Time after a lease has expired for which a session with another Forebay node can resume without
-                  loss. Meanwhile, its unacknowledged samples are kept and publishers get backpressure. `0s` ends the session
-                  at once.
+                description: Time for which a session with another Forebay node can resume without loss after it has timed
+                  out. A session times out when the peer's lease expires. During this period, unacknowledged samples are kept
+                  and publishers get backpressure. `0s` ends the session at once.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -1669,9 +1671,9 @@ spec:
                 - long
                 default: standard
               conduits:
-                description: Conduits that send to all peers, numbered from 0. Each publisher selects one. Each conduit has
-                  its own send window, so congestion on one does not block another. All nodes should have the same number.
-                  Defaults to two.
+                description: Settings of the conduits (ordered streams of samples) that send to all peers, numbered from 0.
+                  Each publisher selects one. Each conduit has its own send window, so congestion on one does not block another.
+                  All nodes should have the same number of conduits. Defaults to two.
                 type: array
                 items:
                   type: object
@@ -1692,8 +1694,8 @@ spec:
                           default: 16KiB
                         maxSize:
                           description: Size up to which the send window grows automatically, to use the full bandwidth to
-                            another Forebay node. If omitted, it is 4 MiB. However, a window whose `size` or `samples` is
-                            below the default then does not grow.
+                            another Forebay node. If omitted, the window grows up to 4 MiB, or not at all if its `size` or
+                            `samples` is set below the default.
                           anyOf:
                           - type: integer
                           - type: string
@@ -1708,8 +1710,9 @@ spec:
                           maximum: 1000000
                           default: 1600
                         drainTo:
-                          description: Fraction of its size to which a full send window must drain before it accepts samples
-                            again. With 0, it must become empty.
+                          description: How far a full send window must drain before it accepts samples again, as a fraction
+                            of its size. With 0, it must become empty. For a window that can grow (see `maxSize`), only unsent
+                            samples count, and a value below 0.5 is treated as 0.5.
                           type: number
                           x-kubernetes-validations:
                           - rule: self >= 0.0 && self <= 1.0
@@ -1741,8 +1744,8 @@ spec:
                       default: 1472
                     fillSize:
                       description: Size up to which samples are batched into one datagram. It cannot exceed `packetSize`.
-                        If omitted, it is 1,200 bytes, which fits through common tunnels, unless `packetSize` is changed,
-                        which then applies. Set it to 1472 to make full use of Ethernet with IPv4.
+                        The default is 1,200 bytes, which fits through common tunnels. If you change `packetSize`, the default
+                        is `packetSize` instead. Set it to 1472 to make full use of Ethernet with IPv4.
                       type: integer
                       minimum: 128
                       maximum: 65507
@@ -1763,7 +1766,8 @@ spec:
                             message: expected 1ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                           default: 10ms
                         longest:
-                          description: Maximum interval. The interval doubles while no acknowledgement arrives.
+                          description: Maximum interval between SYNCH messages, which request acknowledgements. The interval
+                            doubles while no acknowledgement arrives.
                           type: string
                           minLength: 2
                           maxLength: 40
@@ -1854,8 +1858,8 @@ spec:
                         default: 64KiB
                       maxSize:
                         description: Size up to which the send window grows automatically, to use the full bandwidth to another
-                          Forebay node. If omitted, it is 4 MiB. However, a window whose `size` or `samples` is below the
-                          default then does not grow.
+                          Forebay node. If omitted, the window grows up to 4 MiB, or not at all if its `size` or `samples`
+                          is set below the default.
                         anyOf:
                         - type: integer
                         - type: string
@@ -1874,8 +1878,9 @@ spec:
                         maximum: 1000000
                         default: 1600
                       drainTo:
-                        description: Fraction of its size to which a full send window must drain before it accepts samples
-                          again. With 0, it must become empty.
+                        description: How far a full send window must drain before it accepts samples again, as a fraction
+                          of its size. With 0, it must become empty. For a window that can grow (see `maxSize`), only unsent
+                          samples count, and a value below 0.5 is treated as 0.5.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 1.0
@@ -1906,9 +1911,9 @@ spec:
                     maximum: 65507
                     default: 1472
                   fillSize:
-                    description: Size up to which samples are batched into one datagram. It cannot exceed `packetSize`. If
-                      omitted, it is 1,200 bytes, which fits through common tunnels, unless `packetSize` is changed, which
-                      then applies. Set it to 1472 to make full use of Ethernet with IPv4.
+                    description: Size up to which samples are batched into one datagram. It cannot exceed `packetSize`. The
+                      default is 1,200 bytes, which fits through common tunnels. If you change `packetSize`, the default is
+                      `packetSize` instead. Set it to 1472 to make full use of Ethernet with IPv4.
                     type: integer
                     minimum: 128
                     maximum: 65507
@@ -1929,7 +1934,8 @@ spec:
                           message: expected 1ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                         default: 10ms
                       longest:
-                        description: Maximum interval. The interval doubles while no acknowledgement arrives.
+                        description: Maximum interval between SYNCH messages, which request acknowledgements. The interval
+                          doubles while no acknowledgement arrives.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -2005,8 +2011,8 @@ spec:
                           default: 64KiB
                         maxSize:
                           description: Size up to which the send window grows automatically, to use the full bandwidth to
-                            another Forebay node. If omitted, it is 4 MiB. However, a window whose `size` or `samples` is
-                            below the default then does not grow.
+                            another Forebay node. If omitted, the window grows up to 4 MiB, or not at all if its `size` or
+                            `samples` is set below the default.
                           anyOf:
                           - type: integer
                           - type: string
@@ -2021,8 +2027,9 @@ spec:
                           maximum: 1000000
                           default: 1600
                         drainTo:
-                          description: Fraction of its size to which a full send window must drain before it accepts samples
-                            again. With 0, it must become empty.
+                          description: How far a full send window must drain before it accepts samples again, as a fraction
+                            of its size. With 0, it must become empty. For a window that can grow (see `maxSize`), only unsent
+                            samples count, and a value below 0.5 is treated as 0.5.
                           type: number
                           x-kubernetes-validations:
                           - rule: self >= 0.0 && self <= 1.0
@@ -2054,8 +2061,8 @@ spec:
                       default: 1472
                     fillSize:
                       description: Size up to which samples are batched into one datagram. It cannot exceed `packetSize`.
-                        If omitted, it is 1,200 bytes, which fits through common tunnels, unless `packetSize` is changed,
-                        which then applies. Set it to 1472 to make full use of Ethernet with IPv4.
+                        The default is 1,200 bytes, which fits through common tunnels. If you change `packetSize`, the default
+                        is `packetSize` instead. Set it to 1472 to make full use of Ethernet with IPv4.
                       type: integer
                       minimum: 128
                       maximum: 65507
@@ -2076,7 +2083,8 @@ spec:
                             message: expected 1ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                           default: 10ms
                         longest:
-                          description: Maximum interval. The interval doubles while no acknowledgement arrives.
+                          description: Maximum interval between SYNCH messages, which request acknowledgements. The interval
+                            doubles while no acknowledgement arrives.
                           type: string
                           minLength: 2
                           maxLength: 40
@@ -2150,7 +2158,8 @@ spec:
                     default: true
                   queries:
                     description: Whether queries, pull subscriptions, selections and bindings are supported. A selection is
-                      a numeric ID for a URI pattern, and a binding is an additional ID.
+                      a numeric ID for a URI pattern. A binding is an additional numeric ID for a URI or pattern that already
+                      has one.
                     type: boolean
                     default: true
                   fragments:
@@ -2230,9 +2239,10 @@ spec:
                 type: object
                 properties:
                   keys:
-                    description: Shared keys. Their holders, such as the other pods, may use every URI and peer ID. The first
-                      signs outgoing datagrams; any is accepted on incoming ones. To rotate keys, append the new key on all
-                      nodes, then move it to the front on all nodes, then remove the old key.
+                    description: Shared keys that authenticate datagrams. A peer that has one may use every URI and peer ID.
+                      The node's other pods are such peers. The first key signs outgoing datagrams; any key is accepted on
+                      incoming ones. To rotate keys, append the new key on all nodes, then move it to the front on all nodes,
+                      then remove the old key.
                     type: array
                     items:
                       type: object
@@ -2423,8 +2433,9 @@ spec:
                   policy: block
                   deadline: 0s
               spillRef:
-                description: Spill that stores durable subscriptions, persistent resources and the samples of publishers that
-                  spill. If omitted, durable subscriptions and the `spill` policy are refused.
+                description: Spill (Redis server) that stores durable subscriptions and the retained samples of persistent
+                  resources. It also queues the samples of publishers with the congestion policy `spill`. If omitted, durable
+                  subscriptions and that policy are refused.
                 type: object
                 properties:
                   name:
@@ -2437,7 +2448,7 @@ spec:
                 required:
                 - name
               resources:
-                description: Conduit resources that the node declares at startup.
+                description: Resources (URIs that samples are published to) that the node declares at startup.
                 type: array
                 items:
                   type: object
@@ -2491,7 +2502,8 @@ spec:
                     maximum: 4096
                     default: 256
                   conduits:
-                    description: Maximum number of conduits received from each peer. Traffic on other conduits is ignored.
+                    description: Maximum number of conduits (ordered streams of samples) that the node receives from each
+                      peer. Traffic on further conduits is ignored.
                     type: integer
                     minimum: 1
                     maximum: 255
@@ -2504,13 +2516,14 @@ spec:
                     default: 16384
                   pendingDeclarations:
                     description: Maximum number of declarations, such as subscriptions, that a peer may send in one transaction.
-                      Any beyond this number are refused.
+                      A larger transaction is refused as a whole.
                     type: integer
                     minimum: 1
                     maximum: 100000
                     default: 1024
                   resources:
-                    description: Maximum number of resources and selections that gRPC clients can declare.
+                    description: Maximum number of resources (URIs) and selections (URI patterns) that gRPC clients can declare.
+                      Their bindings, liveliness tokens and query handlers count too.
                     type: integer
                     minimum: 1
                     maximum: 1000000
@@ -2542,8 +2555,8 @@ spec:
                   queuedSamples:
                     description: 'Maximum number of samples queued for one gRPC subscriber. Beyond it the subscriber''s `slow`
                       option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the oldest samples, and
-                      `SLOW_HOLD` applies backpressure to the senders. With the default value, a `SLOW_END` queue that is
-                      being read also has room for a burst.'
+                      `SLOW_HOLD` applies backpressure to the senders. If this limit has its default value, a `SLOW_END` subscriber
+                      that keeps reading may exceed it during a burst.'
                     type: integer
                     minimum: 1
                     maximum: 1000000
@@ -2612,7 +2625,7 @@ spec:
                     default: 64
                   aside:
                     description: Maximum memory per publisher for samples that wait to be written to the Spill, or for room
-                      in the send window.
+                      in the send window. It applies to publishers with the congestion policy `spill`.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2764,7 +2777,8 @@ spec:
                 maxItems: 100
                 x-kubernetes-list-type: atomic
               clients:
-                description: Client names. The operator issues a certificate for each and stores it in a Secret.
+                description: Names of the applications that call this service over gRPC. The operator issues a client certificate
+                  for each name, and stores it in a Secret.
                 type: array
                 items:
                   type: string
@@ -2884,7 +2898,7 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               revision:
-                description: Revision of the most recently written service configuration.
+                description: Revision number of the configuration that the operator most recently wrote for the service.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2893,8 +2907,8 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that are listed in this namespace, but that this service refuses whatever its access
-                  rules say.
+                description: Names of the clients whose certificates this service refuses, regardless of its access rules.
+                  Each is listed in the `clients` of some service in this namespace.
                 type: array
                 items:
                   type: string
@@ -2908,7 +2922,7 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               resources:
-                description: Number of known conduit resources. Rounded to two significant digits.
+                description: Number of resources (URIs for samples) that the node knows. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2924,7 +2938,8 @@ spec:
                   type: object
                   properties:
                     source:
-                      description: Name of the queue that is read, or `POD/NAME` for a durable subscription.
+                      description: Name of the queue that a Compaction reads, or `POD/NAME` of the durable subscription that
+                        a Shovel reads.
                       type: string
                       maxLength: 1024
                     namespace:

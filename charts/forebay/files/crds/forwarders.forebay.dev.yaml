@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:589121df220852249e1fe04961e310322629bae9cb3e86060c34665f40db9cb8
+    forebay.dev/checksum: sha256:ac9603e1e29267c0bffd5f04cdc21452097c3a99804186d5f6b0fd9020594485
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -246,8 +246,9 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               state:
-                description: State of the forwarder. Only `Enabled` receives announces. `Suspended` ends after a timeout,
-                  `Disabled` when it is enabled through the API or its spec changes, and `Paused` when `spec.pause` is cleared.
+                description: State of forwarding to this tracker. Announces are forwarded only in the state `Enabled`. `Suspended`
+                  ends after a timeout. `Disabled` ends when the forwarder is enabled through the API or its spec changes.
+                  `Paused` ends when `spec.pause` is cleared.
                 type: string
                 enum:
                 - Enabled

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:9590e6c4ac04b779c8cc41653573076af5e3ae20bfbdd94118606d3b1a59d9b3
+    forebay.dev/checksum: sha256:7470fe60962d26bfc9d40e1c7c540f3e384ccb558b098a3c99aa4e69a1df895e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1036,8 +1036,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -1085,7 +1085,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1113,7 +1114,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1514,8 +1516,8 @@ spec:
                         maximum: 10000
                         default: 200
                       maxConnectionsPerFeeder:
-                        description: 'Maximum number of connections of one feeder: a user or, before or without a login, an
-                          IP address.'
+                        description: Maximum number of connections from one feeder (a server that sends articles). Connections
+                          that have logged in are counted by user, and the others by IP address.
                         type: integer
                         minimum: 1
                         maximum: 10000
@@ -1669,8 +1671,8 @@ spec:
                     - drop-oldest
                     default: refuse
                   detachedRetention:
-                    description: Retention period for the articles of a Peerfeed that was removed from the configuration.
-                      Only time during which the service runs is counted.
+                    description: Time for which the undelivered articles of a Peerfeed are kept after it is removed from the
+                      configuration. Only time during which the service runs is counted.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1760,8 +1762,8 @@ spec:
                       message: expected 1h to 365d, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 10d
                   rejectOld:
-                    description: Whether to reject articles dated earlier than the `remember` period, which cannot be checked
-                      for duplicates.
+                    description: Whether to reject articles whose date is more than `remember` in the past, over a day in
+                      the future, or invalid. Such articles cannot be checked for duplicates.
                     type: boolean
                     default: true
                 default:
@@ -1941,10 +1943,10 @@ spec:
                         minimum: 0
                         maximum: 100
                       growth:
-                        description: 'Method of raising the number of connections up to `max`. `free` adds connections on
-                          demand. `rate` adds them only while that increases throughput. `queue` follows the utilization of
-                          the in-memory queue. `both` combines `queue` and `rate`: the more of the offered articles the peer
-                          accepts, the more `queue` counts.'
+                        description: Method of raising the number of connections up to `max`. `free` adds connections on demand.
+                          `rate` adds them only while that increases throughput. `queue` follows the utilization of the in-memory
+                          queue. `both` uses a weighted average of `queue` and `rate`, in which the weight of `queue` is the
+                          fraction of offered articles that the peer accepts.
                         type: string
                         enum:
                         - free
@@ -1952,15 +1954,15 @@ spec:
                         - queue
                         - both
                       low:
-                        description: Queue utilization below which the connection limit is lowered by one. Applies if `growth`
-                          is `queue` or `both`.
+                        description: Queue utilization below which the `queue` method lowers its connection limit by one.
+                          Applies if `growth` is `queue` or `both`.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
                           message: expected 0 to 100
                       high:
-                        description: Queue utilization above which the connection limit is raised by one. Applies if `growth`
-                          is `queue` or `both`.
+                        description: Queue utilization above which the `queue` method raises its connection limit by one.
+                          Applies if `growth` is `queue` or `both`.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
@@ -2013,13 +2015,15 @@ spec:
                         description: Whether no-CHECK mode may be used.
                         type: boolean
                       high:
-                        description: Acceptance rate above which CHECK is skipped.
+                        description: Percentage of articles accepted by the peer above which they are sent without a preceding
+                          CHECK.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
                           message: expected 0 to 100
                       low:
-                        description: Acceptance rate below which CHECK is used again.
+                        description: Percentage of articles accepted by the peer below which each is again offered with CHECK
+                          first.
                         type: number
                         x-kubernetes-validations:
                         - rule: self >= 0.0 && self <= 100.0
@@ -2053,8 +2057,8 @@ spec:
                       or else `control`. A `@` pattern that matches the message's own newsgroups still excludes it.
                     type: boolean
                   requiredGroups:
-                    description: A second newsgroup filter, in addition to `groups`. An article must match at least one of
-                      these patterns. Ignored if empty.
+                    description: A second newsgroup filter, in addition to `groups`. At least one of an article's newsgroups
+                      must be selected by these patterns. Ignored if empty.
                     type: array
                     items:
                       type: string
@@ -2131,9 +2135,9 @@ spec:
                     minimum: 0
                     maximum: 1000
                   maxSpread:
-                    description: 'Limit on crossposting: an article''s newsgroups plus the square of its followup newsgroups
-                      must not exceed it. For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to
-                      one newsgroup. No limit if omitted.'
+                    description: 'Limit on crossposting: the maximum of N + F * F for an article that is sent. No limit if
+                      omitted. N is the number of the article''s newsgroups, and F is the number of its followup newsgroups.
+                      For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup.'
                     type: integer
                     minimum: 1
                     maximum: 1000000
@@ -2227,9 +2231,9 @@ spec:
                           when the in-memory queue overflows. Deferred articles are stored in the Spill either way.
                         type: boolean
                       first:
-                        description: 'Whether the backlog is sent before new articles, so that the peer receives all but deferred
-                          articles in order. Ordering requires `connections.max: 1`. By default new articles go first, and
-                          the backlog uses spare capacity.'
+                        description: 'Whether the backlog is sent before new articles, so that the peer receives articles
+                          in order. Ordering requires `connections.max: 1`, and does not cover articles that the peer defers.
+                          By default new articles go first, and the backlog uses spare capacity.'
                         type: boolean
                       rotateBytes:
                         description: Size at which the backlog's current Redis stream is closed and a new one is started.
@@ -2284,8 +2288,8 @@ spec:
                             ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                           message: expected 1MB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                       maxAge:
-                        description: Maximum age of an article that is still sent to the peer. The age counts from its arrival,
-                          without the configured `delay`. No limit if omitted.
+                        description: Maximum age of an article that is still sent to the peer. No limit if omitted. The age
+                          is the time since the article's arrival, minus the configured `delay`.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -2318,7 +2322,8 @@ spec:
                         - rule: self >= 1.0 && self <= 100.0
                           message: expected 1 to 100
                       longest:
-                        description: Maximum delay that `factor` can produce.
+                        description: Maximum delay before a deferred article is offered again, when `factor` makes the delay
+                          grow.
                         type: string
                         minLength: 2
                         maxLength: 40
@@ -2329,7 +2334,8 @@ spec:
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
                           message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                       maxTries:
-                        description: Number of deferrals after which an article is dead-lettered. No limit if omitted.
+                        description: Number of attempts after which an article that the peer defers is dead-lettered instead
+                          of retried. Attempts that ended in an error count too. No limit if omitted.
                         type: integer
                         minimum: 1
                         maximum: 65535
@@ -2357,7 +2363,8 @@ spec:
                     type: object
                     properties:
                       maxTries:
-                        description: Number of error responses after which an article is dead-lettered.
+                        description: Number of attempts after which an article that gets an error response is dead-lettered.
+                          Attempts that the peer deferred count too.
                         type: integer
                         minimum: 1
                         maximum: 1000
@@ -2761,7 +2768,7 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               revision:
-                description: Revision of the most recently written service configuration.
+                description: Revision number of the configuration that the operator most recently wrote for the service.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2770,8 +2777,8 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that are listed in this namespace, but that this service refuses whatever its access
-                  rules say.
+                description: Names of the clients whose certificates this service refuses, regardless of its access rules.
+                  Each is listed in the `clients` of some service in this namespace.
                 type: array
                 items:
                   type: string

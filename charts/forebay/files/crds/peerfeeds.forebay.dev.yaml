@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:69ce93d8a494ae835c0e2d016171ebc67a752661565ea453d4b7cb8094701360
+    forebay.dev/checksum: sha256:c97d6ef2914d5ebaa892b2bb98856562e047bdee0d1884ebd77ef8dae9ae59cd
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -332,10 +332,10 @@ spec:
                     minimum: 0
                     maximum: 100
                   growth:
-                    description: 'Method of raising the number of connections up to `max`. `free` adds connections on demand.
+                    description: Method of raising the number of connections up to `max`. `free` adds connections on demand.
                       `rate` adds them only while that increases throughput. `queue` follows the utilization of the in-memory
-                      queue. `both` combines `queue` and `rate`: the more of the offered articles the peer accepts, the more
-                      `queue` counts.'
+                      queue. `both` uses a weighted average of `queue` and `rate`, in which the weight of `queue` is the fraction
+                      of offered articles that the peer accepts.
                     type: string
                     enum:
                     - free
@@ -343,15 +343,15 @@ spec:
                     - queue
                     - both
                   low:
-                    description: Queue utilization below which the connection limit is lowered by one. Applies if `growth`
-                      is `queue` or `both`.
+                    description: Queue utilization below which the `queue` method lowers its connection limit by one. Applies
+                      if `growth` is `queue` or `both`.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.0 && self <= 100.0
                       message: expected 0 to 100
                   high:
-                    description: Queue utilization above which the connection limit is raised by one. Applies if `growth`
-                      is `queue` or `both`.
+                    description: Queue utilization above which the `queue` method raises its connection limit by one. Applies
+                      if `growth` is `queue` or `both`.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.0 && self <= 100.0
@@ -403,13 +403,15 @@ spec:
                     description: Whether no-CHECK mode may be used.
                     type: boolean
                   high:
-                    description: Acceptance rate above which CHECK is skipped.
+                    description: Percentage of articles accepted by the peer above which they are sent without a preceding
+                      CHECK.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.0 && self <= 100.0
                       message: expected 0 to 100
                   low:
-                    description: Acceptance rate below which CHECK is used again.
+                    description: Percentage of articles accepted by the peer below which each is again offered with CHECK
+                      first.
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.0 && self <= 100.0
@@ -443,8 +445,8 @@ spec:
                   or else `control`. A `@` pattern that matches the message's own newsgroups still excludes it.
                 type: boolean
               requiredGroups:
-                description: A second newsgroup filter, in addition to `groups`. An article must match at least one of these
-                  patterns. Ignored if empty.
+                description: A second newsgroup filter, in addition to `groups`. At least one of an article's newsgroups must
+                  be selected by these patterns. Ignored if empty.
                 type: array
                 items:
                   type: string
@@ -521,9 +523,9 @@ spec:
                 minimum: 0
                 maximum: 1000
               maxSpread:
-                description: 'Limit on crossposting: an article''s newsgroups plus the square of its followup newsgroups must
-                  not exceed it. For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup.
-                  No limit if omitted.'
+                description: 'Limit on crossposting: the maximum of N + F * F for an article that is sent. No limit if omitted.
+                  N is the number of the article''s newsgroups, and F is the number of its followup newsgroups. For example,
+                  30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup.'
                 type: integer
                 minimum: 1
                 maximum: 1000000
@@ -617,9 +619,9 @@ spec:
                       the in-memory queue overflows. Deferred articles are stored in the Spill either way.
                     type: boolean
                   first:
-                    description: 'Whether the backlog is sent before new articles, so that the peer receives all but deferred
-                      articles in order. Ordering requires `connections.max: 1`. By default new articles go first, and the
-                      backlog uses spare capacity.'
+                    description: 'Whether the backlog is sent before new articles, so that the peer receives articles in order.
+                      Ordering requires `connections.max: 1`, and does not cover articles that the peer defers. By default
+                      new articles go first, and the backlog uses spare capacity.'
                     type: boolean
                   rotateBytes:
                     description: Size at which the backlog's current Redis stream is closed and a new one is started. The
@@ -673,8 +675,8 @@ spec:
                         ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000000'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                       message: expected 1MB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
                   maxAge:
-                    description: Maximum age of an article that is still sent to the peer. The age counts from its arrival,
-                      without the configured `delay`. No limit if omitted.
+                    description: Maximum age of an article that is still sent to the peer. No limit if omitted. The age is
+                      the time since the article's arrival, minus the configured `delay`.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -707,7 +709,7 @@ spec:
                     - rule: self >= 1.0 && self <= 100.0
                       message: expected 1 to 100
                   longest:
-                    description: Maximum delay that `factor` can produce.
+                    description: Maximum delay before a deferred article is offered again, when `factor` makes the delay grow.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -718,7 +720,8 @@ spec:
                         + '0s').getMilliseconds()) <= 86400000
                       message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                   maxTries:
-                    description: Number of deferrals after which an article is dead-lettered. No limit if omitted.
+                    description: Number of attempts after which an article that the peer defers is dead-lettered instead of
+                      retried. Attempts that ended in an error count too. No limit if omitted.
                     type: integer
                     minimum: 1
                     maximum: 65535
@@ -746,7 +749,8 @@ spec:
                 type: object
                 properties:
                   maxTries:
-                    description: Number of error responses after which an article is dead-lettered.
+                    description: Number of attempts after which an article that gets an error response is dead-lettered. Attempts
+                      that the peer deferred count too.
                     type: integer
                     minimum: 1
                     maximum: 1000

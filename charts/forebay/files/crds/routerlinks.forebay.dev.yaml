@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:4f33e397505f381a9cea98d98b238abde7bc2d2b63839bf167dcadbb3a6b9973
+    forebay.dev/checksum: sha256:02b887b7366451a770317a0e626614990a108a01acecfedee69afbb7bf3987c9
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -120,9 +120,10 @@ spec:
                 type: object
                 properties:
                   attempts:
-                    description: Number of intervals that a broken link has to recover before its messages are rerouted. If
-                      there is no other route, unsent messages are dropped with the notice `skal-drop-no-network`, and unacknowledged
-                      ones are reported as `skal-outcome-unknown`. A link that is merely slow is not broken.
+                    description: Number of recovery attempts that a broken link between routers gets before its messages are
+                      rerouted. Each attempt lasts `interval`. If there is no other route, unsent messages are dropped with
+                      the notice `skal-drop-no-network`, and unacknowledged ones are reported as `skal-outcome-unknown`. A
+                      link that is merely slow is not broken.
                     type: integer
                     minimum: 1
                     maximum: 100

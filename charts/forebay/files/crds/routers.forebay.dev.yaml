@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0473ec28076daba0e6b513128c8710433460a072e401adef93a12ce98626d1fb
+    forebay.dev/checksum: sha256:251e467a910dde30f62f5edbaccba04e8e6fe9979588558cacea5e794b62233f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -63,8 +63,8 @@ spec:
       jsonPath: .status.version
     schema:
       openAPIV3Schema:
-        description: The routers of one domain, which deliver messages between named threads. This schema is from Forebay
-          0.11.0.
+        description: A group of routers (a domain) that deliver messages between named endpoints, which are called threads.
+          This schema is from Forebay 0.11.0.
         type: object
         required:
         - spec
@@ -1046,8 +1046,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -1095,7 +1095,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1123,7 +1124,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1329,8 +1331,8 @@ spec:
                 maxItems: 32
                 x-kubernetes-list-type: atomic
               domain:
-                description: 'Domain name: the part after `@` in thread names. A change requires a restart, which the operator
-                  performs.'
+                description: Name of the domain, the group of routers that this Router belongs to. It is the part after `@`
+                  in the names of threads (message endpoints). A change requires a restart, which the operator performs.
                 type: string
                 maxLength: 63
                 x-kubernetes-validations:
@@ -1392,14 +1394,14 @@ spec:
                         - rule: self.matches("^([0-9A-Za-z.-]+|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*)$")
                           message: 'expected an IP address or host name without a port, e.g. 127.0.0.1 or ::'
                       port:
-                        description: Port to listen on. Processes learn it from the gRPC listener, and connect to it at the
-                          same host.
+                        description: Port to listen on. Client processes ask the gRPC listener for this port, and then connect
+                          to it on the same host.
                         type: integer
                         minimum: 1
                         maximum: 65535
                         default: 7730
                   udp:
-                    description: UDP socket for incoming and outgoing links. If omitted, UDP links are disabled.
+                    description: UDP socket for links to and from other routers. If omitted, UDP links are disabled.
                     type: object
                     properties:
                       keyFrom:
@@ -1612,9 +1614,9 @@ spec:
                       message: expected 100ms to 1m, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 1s
                   missed:
-                    description: Number of missed heartbeats after which a process is considered crashed, or considers its
-                      router lost. All domains are notified of a crashed process's threads. The transfer of a large message
-                      gets additional time.
+                    description: Number of missed heartbeats after which a router or a client process considers the other
+                      one lost. The router then treats the process as crashed, and tells all domains that its threads (named
+                      endpoints) are gone. The transfer of a large message gets additional time.
                     type: integer
                     minimum: 2
                     maximum: 100
@@ -1723,19 +1725,22 @@ spec:
                 maximum: 100000
                 default: 10000
               maxThreads:
-                description: Maximum number of threads in the domain, at about 500 bytes of memory each.
+                description: Maximum number of threads (named message endpoints) in the domain, at about 500 bytes of memory
+                  each.
                 type: integer
                 minimum: 1
                 maximum: 10000000
                 default: 1000000
               retry:
-                description: How long links within the domain and incoming links may take to recover when they break.
+                description: Time that a broken link between routers has to recover. It applies to links within the domain,
+                  and to incoming links from other domains.
                 type: object
                 properties:
                   attempts:
-                    description: Number of intervals that a broken link has to recover before its messages are rerouted. If
-                      there is no other route, unsent messages are dropped with the notice `skal-drop-no-network`, and unacknowledged
-                      ones are reported as `skal-outcome-unknown`. A link that is merely slow is not broken.
+                    description: Number of recovery attempts that a broken link between routers gets before its messages are
+                      rerouted. Each attempt lasts `interval`. If there is no other route, unsent messages are dropped with
+                      the notice `skal-drop-no-network`, and unacknowledged ones are reported as `skal-outcome-unknown`. A
+                      link that is merely slow is not broken.
                     type: integer
                     minimum: 1
                     maximum: 100
@@ -1772,7 +1777,8 @@ spec:
                       - rule: self.matches("^[^\\x00-\\x20\\x7f]+$")
                         message: expected a name or glob, e.g. *.chat.example
                     names:
-                      description: Allowed thread names or globs, without the domain.
+                      description: Names or globs of the threads (message endpoints) that the principal may register, without
+                        `@DOMAIN`.
                       type: array
                       items:
                         type: string
@@ -1789,9 +1795,9 @@ spec:
                 maxItems: 200
                 x-kubernetes-list-type: atomic
               domains:
-                description: Rules that restrict which routers can link to this one, by domain, including its own. If empty,
-                  any router with a valid certificate can link. A change also closes the links that it no longer admits. The
-                  Router's own pods need no rule.
+                description: Rules that restrict which routers can link to this one, according to the domain that they belong
+                  to. The rules also apply to routers of this domain, except the Router's own pods. If empty, any router with
+                  a valid certificate can link. A change also closes the links that the rules no longer admit.
                 type: array
                 items:
                   type: object
@@ -1958,7 +1964,7 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               revision:
-                description: Revision of the most recently written service configuration.
+                description: Revision number of the configuration that the operator most recently wrote for the service.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -1967,8 +1973,8 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that are listed in this namespace, but that this service refuses whatever its access
-                  rules say.
+                description: Names of the clients whose certificates this service refuses, regardless of its access rules.
+                  Each is listed in the `clients` of some service in this namespace.
                 type: array
                 items:
                   type: string
@@ -1976,7 +1982,8 @@ spec:
                 maxItems: 1000
                 x-kubernetes-list-type: atomic
               threads:
-                description: Number of threads in the domain. Rounded to two significant digits.
+                description: Number of threads (named message endpoints) in the Router's domain. Rounded to two significant
+                  digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f124905374a9fd48229752b116f63c620574dde1a9d21660a57a2ff29a90aa05
+    forebay.dev/checksum: sha256:c5db855a8de27c6bf80d86c5a5091fa5a29a1ca0a0eb51847113ba316fa55808
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -182,7 +182,8 @@ spec:
                     maximum: 10000
                     default: 7
                   keepFor:
-                    description: Minimum time for which each backup is kept, even if there are more than `keepLast` backups.
+                    description: Minimum time for which each verified backup is kept, even if there are more than `keepLast`
+                      backups.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -1170,8 +1171,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -1219,7 +1220,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1247,7 +1249,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1460,8 +1463,8 @@ spec:
                     - rule: self.matches("^[0-9-]{10}T[0-9:.]{8,15}Z$")
                       message: expected a UTC timestamp, e.g. 2026-01-31T12:00:00Z
                   name:
-                    description: Its name, for `spec.restoreFrom.backup`. Absent if the pod was deleted before its result
-                      was read.
+                    description: Name of the backup, for use in `spec.restoreFrom.backup`. Absent if the backup's pod was
+                      deleted before its result was read.
                     type: string
                     maxLength: 29
                     x-kubernetes-validations:
@@ -1503,8 +1506,8 @@ spec:
                     - Change
                     - Continuous
                   packOnly:
-                    description: True if the run was started because the Spill was filling up. Such a run only compresses
-                      backlogs, and does not apply `limits`.
+                    description: True if the run only compresses backlogs, and does not apply `limits`. Such a run starts
+                      when the Spill or a backlog is filling up, or when a durable subscription reaches the threshold.
                     type: boolean
                   generation:
                     description: The resource's `metadata.generation` at the time that the run was started.
@@ -1563,8 +1566,9 @@ spec:
                     default: ''
                   figures:
                     description: 'Statistics reported by the job: entries and bytes read and written, drops by reason, and
-                      duration. For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the size of all backlogs
-                      in Redis. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog` have the ten largest, by name.'
+                      duration. For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the total size of the
+                      backlogs in Redis before and after the run. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog`
+                      map the names of the ten largest backlogs to their sizes.'
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                     default: {}
@@ -1614,8 +1618,8 @@ spec:
                       - Change
                       - Continuous
                     packOnly:
-                      description: True if the run was started because the Spill was filling up. Such a run only compresses
-                        backlogs, and does not apply `limits`.
+                      description: True if the run only compresses backlogs, and does not apply `limits`. Such a run starts
+                        when the Spill or a backlog is filling up, or when a durable subscription reaches the threshold.
                       type: boolean
                     generation:
                       description: The resource's `metadata.generation` at the time that the run was started.
@@ -1674,8 +1678,9 @@ spec:
                       default: ''
                     figures:
                       description: 'Statistics reported by the job: entries and bytes read and written, drops by reason, and
-                        duration. For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the size of all backlogs
-                        in Redis. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog` have the ten largest, by name.'
+                        duration. For `compact-spill`, `storedBytesBefore` and `storedBytesAfter` are the total size of the
+                        backlogs in Redis before and after the run. `storedBytesBeforeByBacklog` and `storedBytesAfterByBacklog`
+                        map the names of the ten largest backlogs to their sizes.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                       default: {}

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:74029557db5a026fecfaa174d79c1342389e07afe27460eb72ef5cfc1de1a6ec
+    forebay.dev/checksum: sha256:20dafe17f4f8c0c4394eca8234fe643c3b41ca863b77c144167300f28dd3d565
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1046,8 +1046,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -1095,7 +1095,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1123,7 +1124,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1430,7 +1432,8 @@ spec:
                     - name
                     - subscription
                   router:
-                    description: A thread that the shovel registers with a Router.
+                    description: A Router as the source. The shovel registers a thread (a named endpoint), and moves the messages
+                      sent to it.
                     type: object
                     properties:
                       name:
@@ -1573,7 +1576,8 @@ spec:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                           message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                       uri:
-                        description: URI to publish reliable samples to. The shovel waits while it has no subscriber.
+                        description: URI to which the shovel publishes reliable samples. The shovel waits while the URI has
+                          no subscriber.
                         type: string
                         maxLength: 256
                         x-kubernetes-validations:
@@ -1585,10 +1589,10 @@ spec:
                         type: boolean
                         default: false
                       skipSuspended:
-                        description: Whether to stop waiting for a suspended peer once another subscription has the samples.
-                          A peer is suspended while it is unreachable, but may still resume its session. The node counts the
-                          samples that it misses as lost. The shovel still waits for a gateway, which is a node that stores
-                          durable subscriptions.
+                        description: Whether the shovel stops waiting for an unreachable peer once another subscription has
+                          the samples. This concerns suspended peers, which are unreachable but may still resume their sessions.
+                          The samples that such a peer misses are counted as lost. The shovel still waits for a peer that
+                          stores durable subscriptions (a gateway).
                         type: boolean
                         default: false
                     required:
@@ -2046,7 +2050,7 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               revision:
-                description: Revision of the most recently written service configuration.
+                description: Revision number of the configuration that the operator most recently wrote for the service.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2055,8 +2059,8 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that are listed in this namespace, but that this service refuses whatever its access
-                  rules say.
+                description: Names of the clients whose certificates this service refuses, regardless of its access rules.
+                  Each is listed in the `clients` of some service in this namespace.
                 type: array
                 items:
                   type: string

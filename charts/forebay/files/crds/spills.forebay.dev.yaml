@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f4bad0e115a2a4b7392f4451886e062a94baceeff3ba3df67ace2685dcf3f77f
+    forebay.dev/checksum: sha256:2e04b8c9b4d2aaa24a76fc241e7f8898a9f3fe91225905749c0b3ad43c3a63a3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1116,8 +1116,8 @@ spec:
                           message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or
                             digit
                       securityContext:
-                        description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                          requires.
+                        description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform
+                          assigns the IDs, as OpenShift requires.
                         type: object
                         properties:
                           runAsUser:
@@ -1165,8 +1165,8 @@ spec:
                                     && !quantity(self).isGreaterThan(quantity(''1024''))'
                                   message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                               memory:
-                                description: Memory. Not allowed in a kind that has its own memory field, such as a Store's
-                                  `memory.limit`.
+                                description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                                  such as a Store's `memory.limit`.
                                 anyOf:
                                 - type: integer
                                 - type: string
@@ -1194,8 +1194,8 @@ spec:
                                     && !quantity(self).isGreaterThan(quantity(''1024''))'
                                   message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                               memory:
-                                description: Memory. Not allowed in a kind that has its own memory field, such as a Store's
-                                  `memory.limit`.
+                                description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                                  such as a Store's `memory.limit`.
                                 anyOf:
                                 - type: integer
                                 - type: string
@@ -1446,8 +1446,9 @@ spec:
                     - certificateFrom
                     - keyFrom
               purgePod:
-                description: 'Pod settings of the Kubernetes Job that removes a deleted service''s keys from Redis. Default:
-                  the labels, annotations, identity and resources in `managed.pod`, and the chart''s values under `service`.'
+                description: Pod settings of the Kubernetes Job that removes a deleted service's keys from Redis. If omitted,
+                  the Job takes its labels, annotations, identity and resources from `managed.pod`. The Helm chart's values
+                  under `service` supply the rest.
                 type: object
                 properties:
                   labels:
@@ -2403,8 +2404,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -2452,7 +2453,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -2480,7 +2482,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -2769,8 +2772,8 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               fill:
-                description: Used part of the server's memory, in percent. Absent without `maxmemory`, or if no service is
-                  connected.
+                description: Percentage of the Redis server's `maxmemory` that is in use. Absent if `maxmemory` is not set,
+                  or if no service is connected.
                 type: integer
                 minimum: 0
                 maximum: 100
@@ -2800,7 +2803,7 @@ spec:
                       type: string
                       maxLength: 255
                     memoryBytes:
-                      description: Estimate of the memory that it takes in Redis. Rounded to two significant digits.
+                      description: Estimated memory that the backlog uses in Redis, in bytes. Rounded to two significant digits.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992

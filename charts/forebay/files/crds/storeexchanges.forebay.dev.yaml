@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:7578afd549f91c85902d107cab58f2948666fdb717b08e76191052be53558f19
+    forebay.dev/checksum: sha256:d1a23a6a8b1b06df2d892fcc63848c649429c40811303a84f4b37530e85db26b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -126,7 +126,8 @@ spec:
                 - message_id
                 - timestamp
               delayed:
-                description: Whether the header `x-delay` delays a message by that many milliseconds, as with `x-delayed-message`.
+                description: Whether the exchange delays each message by the number of milliseconds in its `x-delay` header.
+                  This corresponds to RabbitMQ's exchange type `x-delayed-message`.
                 type: boolean
                 default: false
               internal:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:287fe681593a9d6f34a1963baccd8a7ecc3591c18b1360c8513686aaf4652c0c
+    forebay.dev/checksum: sha256:5a814fff623f87515f513a5ee21cb621d7faeec8ae7a8a68d7c3167c10e1adb8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -92,7 +92,7 @@ spec:
                 required:
                 - name
               policyName:
-                description: 'Name in statuses and in the management API. Default: `metadata.name`.'
+                description: 'Name of the policy, as shown in resource statuses and in the management API. Default: `metadata.name`.'
                 type: string
                 maxLength: 255
                 x-kubernetes-validations:
@@ -141,8 +141,8 @@ spec:
                 maximum: 2147483647
                 default: 0
               operator:
-                description: Whether this is an operator policy, as in RabbitMQ. An operator policy applies in addition to
-                  the ordinary policy, and caps its limits.
+                description: Whether this is what RabbitMQ calls an operator policy, which sets upper bounds on queue limits.
+                  It applies in addition to the ordinary policy that matches a queue.
                 type: boolean
                 default: false
               ttl:
@@ -237,8 +237,8 @@ spec:
                 - AtLeastOnce
                 - AtMostOnce
               deliveryLimit:
-                description: Maximum number of deliveries of a message. With 0, the default limit in the Store's `queueDefaults.quorumDeliveryLimit`
-                  does not apply.
+                description: Maximum number of deliveries of a message. 0 turns off the default limit that the Store's `queueDefaults.quorumDeliveryLimit`
+                  sets.
                 type: integer
                 minimum: 0
                 maximum: 65535
@@ -290,7 +290,8 @@ spec:
                   message: must not exceed maxDelay; lower it or raise maxDelay
                   fieldPath: .delay
               requeueDelay:
-                description: Fixed delay of a message that a consumer requeues. It replaces `redelivery`.
+                description: Fixed delay before a message that a consumer requeues is delivered again. For such messages,
+                  it replaces the delay in `redelivery`.
                 type: string
                 minLength: 2
                 maxLength: 40

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0275862dfd43a014c8cd2cafbb7b7ce9c30523bb01cab0c72c339b070c284f10
+    forebay.dev/checksum: sha256:3d01a4fa66be825bdca44f16648d0242edd478984ea1ffa3d4cdfeaf73aad5e5
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -335,8 +335,8 @@ spec:
                   message: must not exceed maxDelay; lower it or raise maxDelay
                   fieldPath: .delay
               requeueDelay:
-                description: Fixed delay of a message that a consumer requeues. It replaces `redelivery`, and continues across
-                  a restart.
+                description: Fixed delay before a message that a consumer requeues is delivered again. For such messages,
+                  it replaces the delay in `redelivery`. The delay continues across a restart.
                 type: string
                 minLength: 2
                 maxLength: 40
@@ -529,8 +529,9 @@ spec:
                       type: string
                       maxLength: 300
                     source:
-                      description: 'Where the value comes from: `resource`, `Store default`, `policy NAME` or `operator policy
-                        NAME`.'
+                      description: Where the value comes from, e.g. `resource`, `Store default`, `policy NAME` or `operator
+                        policy NAME`. It is `claim` if the value applies because the queue is claimed for exclusive use, as
+                        by a Compaction.
                       type: string
                       maxLength: 600
                   required:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:33136d9899224fde5e9523596e1228d2de26dfb8afdc1afc76d8cf76b9511e90
+    forebay.dev/checksum: sha256:58e37a8fe78ead06a1b75020b81d137a431319ac254f19fc3db5d2dca2f2455e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1050,8 +1050,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   securityContext:
-                    description: Replaces the default user and group 10001. With `{}` the platform assigns them, as OpenShift
-                      requires.
+                    description: User and group IDs of the pods, instead of the default 10001. With `{}`, the platform assigns
+                      the IDs, as OpenShift requires.
                     type: object
                     properties:
                       runAsUser:
@@ -1099,7 +1099,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1127,7 +1128,8 @@ spec:
                                 && !quantity(self).isGreaterThan(quantity(''1024''))'
                               message: expected 1m to 1024 cores, e.g. 250m, "1.5" or 2
                           memory:
-                            description: Memory. Not allowed in a kind that has its own memory field, such as a Store's `memory.limit`.
+                            description: Amount of memory. It cannot be set for a resource that has its own memory field,
+                              such as a Store's `memory.limit`.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1356,7 +1358,8 @@ spec:
                     default:
                       port: 7672
                   grpcs:
-                    description: gRPC listener for logins with a password, with the certificate of `grpc`. Disabled if omitted.
+                    description: gRPC listener with TLS for clients that log in with a password. Disabled if omitted. It presents
+                      the same certificate as the `grpc` listener.
                     type: object
                     properties:
                       address:
@@ -1449,8 +1452,8 @@ spec:
                             type: boolean
                             default: false
                           trustClients:
-                            description: 'Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default:
-                              true.'
+                            description: 'Whether client certificates are verified against `ca.crt` in `secretRef`. Default:
+                              true. If false, `ca.crt` is ignored.'
                             type: boolean
                         required:
                         - secretRef
@@ -1512,8 +1515,8 @@ spec:
                             type: boolean
                             default: false
                           trustClients:
-                            description: 'Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default:
-                              true.'
+                            description: 'Whether client certificates are verified against `ca.crt` in `secretRef`. Default:
+                              true. If false, `ca.crt` is ignored.'
                             type: boolean
                         required:
                         - secretRef
@@ -1599,8 +1602,8 @@ spec:
                             type: boolean
                             default: false
                           trustClients:
-                            description: 'Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default:
-                              true.'
+                            description: 'Whether client certificates are verified against `ca.crt` in `secretRef`. Default:
+                              true. If false, `ca.crt` is ignored.'
                             type: boolean
                         required:
                         - secretRef
@@ -1640,8 +1643,8 @@ spec:
                             required:
                             - name
                           trustClients:
-                            description: 'Whether the `ca.crt` of `secretRef` verifies clients. If false, it is ignored. Default:
-                              true.'
+                            description: 'Whether client certificates are verified against `ca.crt` in `secretRef`. Default:
+                              true. If false, `ca.crt` is ignored.'
                             type: boolean
                   relay:
                     description: Listener through which mirrors pass their AMQP, MQTT and management connections to the primary.
@@ -2017,7 +2020,8 @@ spec:
                     - rule: self.matches("^[^\\x00-\\x1f\\x7f]+$")
                       message: expected a name without control characters
                   anonymousListeners:
-                    description: 'Listeners on which `anonymousUser` applies. Default: all.'
+                    description: 'MQTT listeners on which clients without credentials are logged in as `anonymousUser`. Default:
+                      all.'
                     type: array
                     items:
                       type: string
@@ -2029,8 +2033,9 @@ spec:
                     maxItems: 4
                     x-kubernetes-list-type: atomic
                   ignoreUnknownLogins:
-                    description: Whether an MQTT client is treated as anonymous if the Store has no password for its user
-                      name.
+                    description: Whether an MQTT client's user name and password are ignored if the Store has no password
+                      for that name. The client then logs in with its certificate if it has one, and otherwise as `anonymousUser`.
+                      This applies only on the `anonymousListeners`.
                     type: boolean
                     default: false
                   usernameAsClientIdListeners:
@@ -2109,10 +2114,10 @@ spec:
                       message: expected 1MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 1GiB
                   backlogOverflow:
-                    description: Action when the backlogs reach `maxBacklogBytes`, the memory limit, or the end of the disk
-                      space. `TrimOffline` drops the oldest messages of the offline sessions with the largest backlogs. `BlockPublishers`
-                      drops nothing and makes publishers wait, so abandoned sessions can hold up the messages between connected
-                      clients.
+                    description: Action when the backlogs of MQTT sessions reach `maxBacklogBytes`, or memory or disk space
+                      runs out. `TrimOffline` drops the oldest messages of the offline sessions with the largest backlogs.
+                      `BlockPublishers` drops nothing and makes publishers wait, so abandoned sessions can hold up the messages
+                      between connected clients.
                     type: string
                     enum:
                     - BlockPublishers
@@ -2132,8 +2137,9 @@ spec:
                       message: expected 1KiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                     default: 256MiB
                   reconnectGracePeriod:
-                    description: Time that clients have to return after a restart or failover, before their wills are published.
-                      A shared subscription also keeps collecting messages for this long after its last member has left.
+                    description: Time that MQTT clients have to reconnect after a restart or failover, before their wills
+                      are published. A shared subscription also keeps collecting messages for this long after its last member
+                      has left.
                     type: string
                     minLength: 2
                     maxLength: 40
@@ -2380,7 +2386,7 @@ spec:
                 properties:
                   limit:
                     description: Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
-                      The program itself needs 64 MiB. The largest message that the Store accepts is a twelfth of the rest.
+                      The program itself needs 64 MiB. The Store accepts no message larger than (`limit` - 64 MiB) / 12.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2450,8 +2456,8 @@ spec:
                 default: 1
               acceptOutdatedReplica:
                 description: Lets a Store without mirrors start from a volume that used to be a replica, and may therefore
-                  lack messages. Set it to the value that the `ReplicaOutdated` error shows. That value permits only this
-                  particular data.
+                  lack messages. Set it to the value that the `ReplicaOutdated` error shows. That value applies only to the
+                  data for which the error was reported.
                 type: string
                 maxLength: 32
                 x-kubernetes-validations:
@@ -2526,8 +2532,8 @@ spec:
                         message: expected a name without ':', e.g. / or billing
                       default: /
                     names:
-                      description: Names of the queues, exchanges and routing keys that the namespace may create and use,
-                        e.g. `shop.*`.
+                      description: Names of the queues, exchanges and routing keys that the granted namespace may create and
+                        use. A name can be a pattern, e.g. `shop.*`.
                       type: array
                       items:
                         type: string
@@ -2538,7 +2544,8 @@ spec:
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                     read:
-                      description: Names, in addition to `names`, that the namespace may consume from, purge and bind to.
+                      description: Queues, exchanges and routing keys that the granted namespace may read, in addition to
+                        those in `names`. Reading means consuming, purging and binding.
                       type: array
                       items:
                         type: string
@@ -2549,8 +2556,8 @@ spec:
                       maxItems: 8
                       x-kubernetes-list-type: atomic
                     write:
-                      description: Names, in addition to `names`, that the namespace may publish to, e.g. exchanges or routing
-                        keys.
+                      description: Exchanges and routing keys beyond those in `names` that the granted namespace may publish
+                        to.
                       type: array
                       items:
                         type: string
@@ -2746,7 +2753,7 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               revision:
-                description: Revision of the most recently written service configuration.
+                description: Revision number of the configuration that the operator most recently wrote for the service.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2755,8 +2762,8 @@ spec:
                 type: string
                 maxLength: 255
               refusedClients:
-                description: Clients that are listed in this namespace, but that this service refuses whatever its access
-                  rules say.
+                description: Names of the clients whose certificates this service refuses, regardless of its access rules.
+                  Each is listed in the `clients` of some service in this namespace.
                 type: array
                 items:
                   type: string
@@ -2842,7 +2849,8 @@ spec:
                   type: object
                   properties:
                     source:
-                      description: Name of the queue that is read, or `POD/NAME` for a durable subscription.
+                      description: Name of the queue that a Compaction reads, or `POD/NAME` of the durable subscription that
+                        a Shovel reads.
                       type: string
                       maxLength: 1024
                     namespace:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e6a96e8b0f0ec2c994d465897c89cb2b61d7a92f2d2ca7600a3f19c8b6098b55
+    forebay.dev/checksum: sha256:e181454bd8dd3313859404c3188cd482803eb86c337d9e9ade32237967775601
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -186,7 +186,8 @@ spec:
                 type: object
                 properties:
                   passwordsFrom:
-                    description: Password files. Each name in them is a device. A changed line affects only its own device.
+                    description: Password files with the devices' logins. Each user name in them is one device. Changing a
+                      line affects only the device on that line.
                     type: array
                     items:
                       type: object
@@ -350,8 +351,9 @@ spec:
                       x-kubernetes-list-map-keys:
                       - exchange
                     mqtt:
-                      description: Permissions as MQTT topic filters. If the list is not empty, the user may write to and
-                        read from `amq.topic` with these topics only. The rules apply to every protocol.
+                      description: Access rules that list the MQTT topic filters that the user may use. If there are any rules,
+                        the user may write to and read from `amq.topic` with these topics only. The rules apply to every protocol,
+                        not only to MQTT.
                       type: array
                       items:
                         type: object
