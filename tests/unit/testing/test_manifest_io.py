@@ -134,3 +134,9 @@ print(*(resource["kind"] for resource in read_manifests(sys.argv[1:])))
     result = subprocess.run([sys.executable, "-c", program, directory], capture_output=True, text=True)
     assert result.stdout == "StoreQueue Store Secret\n"
     assert result.stderr.splitlines() == list(read_files([directory]).warnings)
+
+
+def test_items_of_a_list_are_formatted_like_other_values():
+    item = "\U0001f600"  # JSON would write two surrogates, which YAML does not join.
+    alone = format_manifests([{"a": item}]).removeprefix('{"a": ').removesuffix("}")
+    assert format_manifests([{"a": [item]}]) == f'{{"a": [{alone}]}}'
