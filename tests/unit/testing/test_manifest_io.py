@@ -140,3 +140,8 @@ def test_items_of_a_list_are_formatted_like_other_values():
     item = "\U0001f600"  # JSON would write two surrogates, which YAML does not join.
     alone = format_manifests([{"a": item}]).removeprefix('{"a": ').removesuffix("}")
     assert format_manifests([{"a": [item]}]) == f'{{"a": [{alone}]}}'
+
+
+def test_mapping_of_the_kind_list_gives_its_items():
+    queue = json.loads(JSON_QUEUE)
+    assert read_manifests([{"apiVersion": "v1", "kind": "List", "items": [queue]}]) == [queue]

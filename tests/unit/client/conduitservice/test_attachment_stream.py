@@ -28,6 +28,15 @@ async def test_error_on_another_stream_is_propagated_to_the_attachment():
     await stream.close()
 
 
+async def test_closing_keeps_the_error_that_ended_the_attachment():
+    stream = AttachmentStream(QuietService(), "test", retry_timeout=0)
+    await stream.begin()
+    stream.cut(b"me", SHUTDOWN_ERROR)
+    await eventually(lambda: stream.error)
+    await stream.close()
+    assert isinstance(stream.error, UnavailableError)
+
+
 async def test_error_for_a_previous_client_id_does_not_break_the_attachment():
     stream = AttachmentStream(QuietService(), "test", retry_timeout=0)
     await stream.begin()

@@ -68,6 +68,14 @@ async def test_invalid_or_cancelled_call_affects_no_other(node, publisher):
     assert node.batches == [b"1", b"2", b"4"]
 
 
+async def test_call_that_is_cancelled_just_before_its_write_sends_nothing(node, publisher):
+    cancelled, other = start(publisher.publish, [b"1", b"2"])
+    await asyncio.sleep(0)
+    cancelled.cancel()
+    assert (await other).accepted == 1
+    assert node.batches == [b"2"]
+
+
 @pytest.mark.parametrize("merge", [False, True])
 async def test_batch_above_the_size_limit_of_grpc_fails_alone(node, attachment, monkeypatch, merge):
     monkeypatch.setattr(batch_writer, "LARGE_MESSAGE_LIMIT", 2003)  # A request adds three bytes to a sample.
