@@ -145,3 +145,9 @@ def test_items_of_a_list_are_formatted_like_other_values():
 def test_mapping_of_the_kind_list_gives_its_items():
     queue = json.loads(JSON_QUEUE)
     assert read_manifests([{"apiVersion": "v1", "kind": "List", "items": [queue]}]) == [queue]
+
+
+def test_spill_of_another_api_group_is_left_alone():
+    foreign = resource("Spill", "shared", {"url": "redis://redis"}) | {"apiVersion": "example.org/v1"}
+    provide_spills([foreign])
+    assert foreign["spec"] == {"url": "redis://redis"}
