@@ -17,7 +17,7 @@ RETRY_SECONDS = 5.0
 FORBIDDEN_RETRY_SECONDS = 30.0
 
 Listener = Callable[[str, str], None]
-"""A callback that is told about a changed Secret. It receives the watched namespace and the Secret's `namespace/name`.
+"""A callback that is notified of a changed Secret. It receives the watched namespace and the Secret's `namespace/name`.
 
 The second argument is empty after all Secrets were listed again, because any of them may have changed.
 """

@@ -41,7 +41,7 @@ class Reclaimer:
     Between `start` and `stop`, it runs one round (`reclaim`) every `ROUND_SECONDS`. All message stores in `stores` must
     share one `DiskFault`.
 
-    The callback `before_round` may block. The callback `after_round` runs on the event loop, and is told whether disk
+    The callback `before_round` may block. The callback `after_round` runs on the event loop, and learns whether disk
     space is low. The event `stopping` signals a shutdown. Once it is set, a round no longer waits for file system
     syncs.
     """

@@ -2,7 +2,7 @@
 
 - First, `Subscribe` callers acknowledge their messages, and `Send` and `Request` calls get their answers. Client
   connections and links to other routers still work normally.
-- Next, the peer routers are told that this router's clients are about to reconnect elsewhere. From then on, the peers
+- Next, the peer routers learn that this router's clients are about to reconnect elsewhere. From then on, the peers
   buffer the messages for those clients.
 - Then the clients stop sending, and read the messages that are queued for them.
 - Finally, the remaining data is sent to the linked routers. This includes acknowledgements that this router was

@@ -370,7 +370,7 @@ class Switch:
             self.drop(parcel, pb.OUTCOME_TTL, f"ttl expired at router {here}: send the message with a higher ttl")
 
     def drop(self, parcel: pb.Parcel, outcome: pb.Outcome, extra: str, notice: str = "") -> None:
-        """Drop a batch of messages, and tell its sender. A multicast's sender is told only if it asked for that.
+        """Drop a batch of messages, and notify its sender. A multicast's sender is notified only on request.
 
         `notice` is the code for the reason of the drop. By default, it is derived from `outcome`.
         """

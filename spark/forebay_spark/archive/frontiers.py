@@ -23,7 +23,7 @@ from forebay_spark.storage import Storage
 DIRECTORY = "_forebay_frontiers"
 HEARTBEAT_SECONDS = 60.0
 MAX_ATTEMPTS = 2
-"""Maximum number of times in a row that readers are told to wait for a queue that makes no progress.
+"""Maximum number of times in a row that readers are asked to wait for a queue that makes no progress.
 
 Without this limit, a queue that cannot be archived would block streaming queries forever.
 """

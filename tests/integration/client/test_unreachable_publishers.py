@@ -66,7 +66,7 @@ async def test_publisher_for_each_request_is_closed_without_the_garbage_collecto
     assert caplog.messages == []
 
 
-async def test_one_publisher_stays_for_each_resource_and_options_and_all_with_history(client):
+async def test_unreachable_publishers_stay_open_only_if_unique_or_with_history(client):
     attachment = client.attach()
     attachment.publisher("/a").close()
     for _ in range(3):

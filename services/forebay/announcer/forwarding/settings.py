@@ -31,7 +31,7 @@ class ForwardingSettings:
     max_forwarders: int = 100
     """Maximum number of upstream trackers to which one announce is forwarded, even without throttling."""
     retry_period: float = 300
-    """Seconds that a client is told to wait before retrying, if its announce is refused because of overload."""
+    """Seconds that a client is asked to wait before retrying, if its announce is refused because of overload."""
     suspension: float = 300
     """Maximum seconds for which an upstream tracker is suspended because its requests keep failing.
 

@@ -20,7 +20,7 @@ BATCH_RETRY_SECONDS = 30.0
 MAX_INSTRUCTIONS = 10_000
 """Maximum number of innd commands, such as `!flush`, that wait in memory. Reading pauses at this limit."""
 MAX_LINES_AFTER_STOP = 10_000
-"""Maximum number of unread journal lines that `forebay channel` still processes after it is told to stop.
+"""Maximum number of unread journal lines that `forebay channel` still processes after a request to stop.
 
 If more lines are waiting, it leaves them in the journal file for its next start, because sending their articles could
 take hours.

@@ -34,7 +34,7 @@ Either the service has lost the session, or the call has reached another instanc
 """
 
 StreamLostCallback = Callable[[bytes, AioRpcError], None]
-"""A callback that is told when a gRPC stream fails. It receives the client's session token and the error."""
+"""A callback that is called when a gRPC stream fails. It receives the client's session token and the error."""
 
 
 TIMEOUT = 60.0

@@ -25,7 +25,7 @@ class LongJobGuard:
     """Lets slow message handlers finish behind a proxy that closes each stream after a fixed number of bytes.
 
     The acknowledgements of fast handlers can use up that size limit before a slow handler ends. The slow handler's
-    message is then redelivered on the next stream, again and again.
+    message is then redelivered on the next stream, and this repeats.
 
     To prevent that, this guard remembers the redelivered messages until the stream has used half of its bytes. After
     that, it stops asking the Store for more messages until the remembered ones are handled.

@@ -34,7 +34,7 @@ LISTING_SECONDS = 2.0
 STATISTICS_SECONDS = 12.0
 """Maximum seconds to wait for RabbitMQ's statistics, which it updates every five seconds by default."""
 STOP_SECONDS = 10.0
-"""Seconds that the message batches in flight get to finish once the migration is told to stop."""
+"""Seconds that the message batches in flight get to finish once the migration is asked to stop."""
 UNACKNOWLEDGED = "a client of {source} has not acknowledged them: stop it, and run the command again"
 ARRIVED = "they arrived late, or the run was stopped: run the command again, or use --follow"
 HELD = "they wait for a retry or for their dead-letter target: use --follow until they are due"

@@ -49,7 +49,7 @@ class Shared:
     direction: Direction = FORWARD
 
     async def pause(self, seconds: float) -> None:
-        """Sleep for `seconds`, or return early if the migration is told to stop."""
+        """Sleep for `seconds`, or return early if the migration is asked to stop."""
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self.stopping.wait()

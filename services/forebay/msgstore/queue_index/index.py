@@ -330,7 +330,7 @@ class QueueIndex:
         return garbage if garbage > segment.live_bytes and not (segment.damaged and segment.live) else 0
 
     def _sparse_segments(self, *, busy: bool = False) -> list[Segment]:
-        """Return the segments that have so many acknowledged entries that compacting their files is worthwhile.
+        """Return the segments with enough acknowledged entries to make compacting their files worthwhile.
 
         With `busy`, omit the segment with the most recent acknowledgement, because consumers are about to empty it.
         """

@@ -306,7 +306,7 @@ class Node:
     def discard_local_samples(self) -> None:
         """Discard the samples that are queued for this node's own subscribers. Call this when the node is closing.
 
-        The listener is told about the reliable samples of declared publishers that no subscriber has received.
+        The listener is notified of the reliable samples of declared publishers that no subscriber has received.
         """
         self._publisher_manager.loopback.discard_all()
         self.report_losses()

@@ -47,7 +47,7 @@ class Handler(Protocol):
 
 @runtime_checkable
 class CountsMissed(Protocol):
-    """A subscriber's handler that is told how many unreliable samples it has missed by refusing them."""
+    """A subscriber's handler that learns how many unreliable samples it has missed by refusing them."""
 
     def record_missed(self, count: int) -> None:
         """Count samples that this subscriber has refused, and that will not be offered to it again."""
@@ -79,7 +79,7 @@ class BufferedHandler(ABC):
 class DurableHandler:
     """Base class that marks a handler as a durable subscription.
 
-    Such a handler stores samples before they are acknowledged. Publishers are told that the subscription is durable.
+    Such a handler stores samples before they are acknowledged. Publishers learn that the subscription is durable.
     """
 
 

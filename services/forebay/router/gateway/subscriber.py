@@ -236,7 +236,7 @@ class Subscriber:
     def close(self, thread: Thread) -> None:
         """Stop the Router thread that received messages for this stream.
 
-        The senders of unacknowledged messages are told that the subscriber has gone, unless a stopping router has
+        The senders of unacknowledged messages learn that the subscriber has gone, unless a stopping router has
         postponed those messages until the subscriber reconnects.
         """
         thread.stop()

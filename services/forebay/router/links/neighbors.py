@@ -12,7 +12,7 @@ When a link goes down, its unsent messages are rerouted. If there is no other ro
 are notified, unless their recipients appear during a grace period.
 
 Messages that were sent but not acknowledged may have arrived. Their senders retransmit them if there is another route.
-If there is none, or if a message must not be retransmitted, its sender is told that the outcome is unknown.
+If there is none, or if a message must not be retransmitted, its sender is notified that the outcome is unknown.
 
 Broadcasts to a group of this domain, whether sent or not, are discarded without notifying their senders.
 """

@@ -36,7 +36,7 @@ class GrpcServerInfo:
 class SocketService(Protocol):
     """The interface of a service that also accepts calls on its own sockets, bypassing the gRPC server.
 
-    Such a service is told about the gRPC server, so that it can apply the same authorization and limits.
+    Such a service receives the gRPC server, so that it can apply the same authorization and limits.
     """
 
     def listening(self, server: GrpcServerInfo) -> None:

@@ -28,7 +28,7 @@ MAX_MERGED_MESSAGES, MAX_MERGED_BYTES = 16, 16 << 10
 
 
 class Sender(Protocol):
-    """A client of `SharedPublisher`, which is told in publish order whether its messages were stored."""
+    """A client of `SharedPublisher`, which is notified in publish order whether its messages were stored."""
 
     @property
     def independent(self) -> bool:

@@ -46,7 +46,7 @@ class QueueRules(NamedTuple):
     preempts_active_consumer: bool = False
     """Whether a new consumer with a higher priority replaces the queue's current single active consumer."""
     sends_requeued_back: bool = False
-    """Whether a message that is requeued again and again can be moved to the back of the queue.
+    """Whether a message that is requeued repeatedly can be moved to the back of the queue.
 
     That does not happen if the queue has a delivery limit or must keep its order; see `QueueSpec.front_redeliveries`.
     """

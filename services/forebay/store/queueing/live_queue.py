@@ -571,7 +571,7 @@ class LiveQueue:
         self._wakeup.set()
 
     def end(self, reason: str) -> None:
-        """Stop the queue. Everyone who waits for one of its commits is told that it failed, with `reason`."""
+        """Stop the queue. Everyone who waits for one of its commits learns that it failed, with `reason`."""
         self._ended = True
         with suppress(Exception):  # It may have crashed. Closing it writes the uncommitted messages if it can.
             self.deduplication.close()

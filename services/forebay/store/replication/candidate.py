@@ -22,7 +22,7 @@ POLL_SECONDS = 0.5
 MEMBER_SECONDS = 1.0
 """Seconds that an election normally waits for the status of an in-sync mirror.
 
-It also applies to the other pods when they are told to reject changes from earlier primaries.
+It also applies to the other pods when they are asked to reject changes from earlier primaries.
 """
 NON_MEMBER_SECONDS = 0.25
 """Seconds that an election first waits for the status of a pod that is not an in-sync mirror.

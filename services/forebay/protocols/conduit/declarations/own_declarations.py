@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 class OwnDeclarations:
     """Keeps the resources, publishers, subscribers and other declarations that this node itself has made.
 
-    Peers are told of only one publisher and one subscriber for a resource, even if this node has several.
+    Peers learn of only one publisher and one subscriber for a resource, even if this node has several.
     """
 
     definer: ResourceDefiner
@@ -318,7 +318,7 @@ class OwnDeclarations:
     def _unsettle(self, definition: Definition) -> None:
         """Remove a local resource definition that the peers had accepted.
 
-        The peers are told to forget its ID, unless another local definition has the same ID.
+        The peers are asked to forget its ID, unless another local definition has the same ID.
         """
         rid = definition.rid
         self._settled[rid].remove(definition)

@@ -207,7 +207,7 @@ class PeerDeclarations:
         self.tokens: dict[int, str] = {}
         """URIs of the peer's liveliness tokens, by number."""
         self.tokens_hidden = True
-        """Whether the application is told that this peer's liveliness tokens are absent.
+        """Whether the application is notified that this peer's liveliness tokens are absent.
 
         That is the case while samples would not reach the peer.
         """
@@ -273,7 +273,7 @@ class PeerDeclarations:
         self.told: set[tuple[type, int]] = set()
         """The declarations that this peer has been sent, if it is a device with limited permissions.
 
-        The device is told about a withdrawal only if it was told about the declaration.
+        The device receives a withdrawal only if it has received the declaration.
         """
         self.was_forbidden = False
         """For a device, whether one of its declarations was refused because it is outside of its rights."""

@@ -202,9 +202,9 @@ class RoutingTable:
         self.durable = DurablePatterns()
         self.remotes = remotes
         self.complete: dict[int, PeerDeclarations] = {}
-        """The peers that are told about every resource, publisher and subscriber of this node, by peer index."""
+        """The peers that are informed of every resource, publisher and subscriber of this node, by peer index."""
         self.selective: dict[int, PeerDeclarations] = {}
-        """The peers that are told only about the declarations of this node that concern them, by peer index.
+        """The peers that receive only the declarations of this node that concern them, by peer index.
 
         Devices that run the zhe C library are not included.
         """

@@ -38,7 +38,7 @@ from forebay.util.library_log import LibraryLogger
 ROUTER = ""
 """A placeholder address that represents the router in a full endpoint's list of paused senders.
 
-It is listed while the router buffers broadcasts for the endpoint, so that the router is told when there is room again.
+It is listed while the router buffers broadcasts for the endpoint, so that the router learns when there is room again.
 """
 PROBES_PER_BLOCK_LIMIT = 4
 """Minimum number of times per `block_limit` timeout that a paused sender checks if its recipient is alive."""

@@ -462,7 +462,7 @@ class Mailbox(ABC):
     def drop_expired(self, message: Message) -> None:
         """Discard a received request whose deadline has passed.
 
-        If its sender awaits an acknowledgement, it is told that the request has expired. Otherwise the drop is only
+        If its sender awaits an acknowledgement, it learns that the request has expired. Otherwise the drop is only
         counted. Internal.
         """
         if not self.settlements.settle(message, _EXPIRED):

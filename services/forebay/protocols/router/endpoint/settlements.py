@@ -69,7 +69,7 @@ class Settlements:
     def track(self, parcel: pb.Parcel, messages: list[Message], *, reports_parts: bool = False) -> None:
         """Record that the messages of a received batch must still be acknowledged or rejected.
 
-        With `reports_parts`, the sender is told the outcome of each message separately. The sender must support that.
+        With `reports_parts`, the sender receives the outcome of each message separately. The sender must support that.
         """
         envelope = pb.Parcel(
             sender=parcel.sender,

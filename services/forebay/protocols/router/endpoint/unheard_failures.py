@@ -1,4 +1,4 @@
-"""Logs sent messages that have failed, when no `on_event` callback is told about the failure."""
+"""Logs sent messages that have failed, when no `on_event` callback is notified of the failure."""
 
 import math
 

@@ -16,7 +16,7 @@ _HEADER = bytes([PUBACK, 2])
 class Acknowledger:
     """Sends the PUBACKs of all connections for QoS 1 messages that arrive one at a time.
 
-    It implements `Sender`, so it is told when the messages have been stored or refused. Its replies stay in order with
+    It implements `Sender`, so it learns when the messages have been stored or refused. Its replies stay in order with
     the replies to each connection's other messages.
     """
 

@@ -35,7 +35,7 @@ _RECORD = Struct("=BBHIQ")
 class Rejection(CommitWaiter, Protocol):
     """Receives the result of a consumer's rejection of messages, which the queue must dead-letter.
 
-    It is told when the messages have left the queue, or that their dead-lettering has to wait.
+    It is notified when the messages have left the queue, or that their dead-lettering has to wait.
     """
 
     def defer(self) -> None:

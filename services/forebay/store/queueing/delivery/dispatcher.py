@@ -103,7 +103,7 @@ class SettlementWaiter:
         self.consumer.record_settled(self.numbers)
 
     def failed(self, reason: str) -> None:
-        """Do nothing when the commit fails, because the consumer is told of the queue's crash separately.
+        """Do nothing when the commit fails, because the consumer is notified of the queue's crash separately.
 
         See `CommitWaiter`.
         """

@@ -8,7 +8,7 @@ the messages that it still has (its jobs). For each job, one of three cases appl
 - The message is back in the queue, because the queue restarted or the worker was late. The job is *awaited*: the
   message is handed back when the queue next fetches it for any consumer. It therefore never overtakes an earlier
   message with the same ordering key.
-- The message is gone, or another consumer has received it since. The job is *lost*, and the worker is told so.
+- The message is gone, or another consumer has received it since. The job is *lost*, and the worker is notified.
 
 A job is lost in two more cases. First, a crash can undo the acknowledgement of an earlier message with the same key. If
 that message is processed again, the job must be repeated after it to keep the order; see
@@ -132,8 +132,8 @@ class NamedJob(NamedTuple):
 class EndedJobs(NamedTuple):
     """A commit waiter that tells a reconnected worker that the queue no longer has some of its finished messages.
 
-    The worker therefore cannot acknowledge them. It is told only after the next commit. Until then, a crash could bring
-    the messages back, so the worker must keep its results.
+    The worker therefore cannot acknowledge them. It learns this only after the next commit. Before it, a crash could
+    bring the messages back, so the worker must keep its results.
     """
 
     jobs: list[NamedJob]
@@ -278,7 +278,7 @@ class Reservations:
     def _report_unavailable(self, jobs: Sequence[NamedJob]) -> None:
         """Tell a reconnected worker that it cannot keep these messages.
 
-        For messages that it is still processing, it is told at once. For finished ones, it is told after the next
+        For messages that it is still processing, it is notified at once. For finished ones, that happens after the next
         commit, because their acknowledgements may have arrived already but not be durable yet.
         """
         for job in jobs:
@@ -585,7 +585,7 @@ class Reservations:
         """Check whether these deliveries may repeat ones from before a crash, in a queue with an ordering key.
 
         If a message is processed again, later messages must be processed again too, to keep the order. Reconnected
-        workers that still wait to get such later messages back are told that they cannot keep them.
+        workers that still wait to get such later messages back are notified that they cannot keep them.
         """
         if self.unowned.note_delivered(runs):
             for position, job in list(self.awaited.items()):
@@ -653,7 +653,7 @@ def _drop_outdated(earlier: WorkerStream, jobs: dict[int, NamedJob]) -> None:
     """Remove from `jobs` the finished messages that the worker was already told to give up.
 
     `jobs` has the messages that the worker has listed on its new stream. It has missed the notification on its
-    `earlier` stream, so it is told again.
+    `earlier` stream, so it is notified again.
     """
     for position, deliveries in earlier.outdated.items():
         job = jobs.get(position)

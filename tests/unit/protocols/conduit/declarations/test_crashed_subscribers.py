@@ -319,7 +319,7 @@ def test_durable_attempt_fails_if_its_only_gateway_discards_it(plant, other, siz
     assert plant.outcome(skip=False).taken == 0
 
 
-def test_one_gateway_that_stores_a_durable_attempt_is_enough(plant):
+def test_durable_attempt_succeeds_if_any_gateway_stores_it(plant):
     plant.discarding_gateway("first")
     plant.attempt(durable=True)
     assert plant.outcome(skip=False).taken == 0
