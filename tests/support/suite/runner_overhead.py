@@ -1,4 +1,8 @@
-"""A plugin that reduces the work of pytest and xdist for each test, which exceeds that of most unit tests."""
+"""A plugin that reduces the work of pytest and xdist for each test, which exceeds that of most unit tests.
+
+It uses internals of both, so it is worth keeping only while it saves a twentieth of `make test`. To measure that,
+remove it from `pytest_plugins` in support/plugin.py.
+"""
 
 import marshal
 from collections.abc import Callable
