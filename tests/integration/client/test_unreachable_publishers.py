@@ -131,13 +131,15 @@ async def test_samples_that_are_lost_after_the_last_call_are_logged(client, devi
 
 
 async def test_loss_is_logged_although_the_subscriber_left_before_the_publisher_was_dropped(client, device, caplog):
-    device.subscribe("/device")
+    subscription = device.subscribe("/device")
     attachment = await asyncio.to_thread(client.attach)
     await asyncio.to_thread(attachment.publisher, "/device")
     publishers = [await asyncio.to_thread(attachment.publisher, "/device")]
     await eventually(publishers[0].matched)
     await asyncio.to_thread(publishers[0].publish, [b"17"] * 10)
     device.close_session("leaving", peer_id=next(iter(device.peers)))
+    # The device reconnects when it next scouts, which can be at once.
+    subscription.close()
     await eventually(lambda: not publishers[0].matched())
     publishers.clear()
     await until_publishers(client, 1)
