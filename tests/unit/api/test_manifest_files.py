@@ -221,6 +221,11 @@ def test_backups_beside_yaml_files_change_nothing(tmp_path, text):
     assert "is skipped" in read_files([tmp_path]).warnings[-1]
 
 
+def test_oversized_export_without_other_manifests_is_an_error(tmp_path):
+    write_json(tmp_path, {"export.json": BACKUP + " " * 4 * 1024**2})
+    assert "export.json: " in problems(tmp_path)
+
+
 @pytest.mark.parametrize("text", [json_list(spill("a"), spill("b")), json_list(spill("b", resourceVersion="7"))])
 def test_json_that_is_no_backup_adds_its_resources(tmp_path, text):
     write_json(write(tmp_path, {"a.yaml": spill("a")}), {"b.json": text})

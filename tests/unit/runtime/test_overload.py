@@ -97,3 +97,11 @@ def test_calls_that_were_cancelled_at_the_end_of_a_flood_do_not_count_for_the_ne
         server.serve(["modest"] * 100)
     server.is_saturated = True
     assert not any(server.serve(["busy"] * 100) for _ in range(30))
+
+
+def test_cancelled_calls_are_no_overload_if_the_server_keeps_up():
+    server = FakeServer()
+    server.serve(["busy"] * 128)
+    server.is_saturated = False
+    assert not server.serve(["busy"] * 1000, lost=5000)
+    assert server.problems == []

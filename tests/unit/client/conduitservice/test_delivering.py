@@ -8,6 +8,7 @@ from grpc import StatusCode
 from forebay.client.conduitservice import SamplesLostError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.deliver_call import NOT_STORED, DeliverCall
+from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.cancellation import failed
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
@@ -149,3 +150,11 @@ async def test_unanswered_opening_request_is_not_resent_on_the_next_stream(node,
     await node.restart(attachment)
     await publisher.deliver(SAMPLES)
     assert [request.client for request in node.streams[2].written if request.client] == [b"2"]
+
+
+async def test_drained_raises_the_error_of_a_refused_call_instead_of_repeating_it(node, publisher):
+    await publisher.publish(SAMPLES)
+    node.drain_results.append(failed("no rule allows DrainPublisher", StatusCode.PERMISSION_DENIED))
+    with pytest.raises(PermissionDeniedError):
+        await publisher.drained()
+    assert len(node.drains) == 1

@@ -10,8 +10,6 @@ from forebay.migration.inn.migration import INNFEED_CONF, NEWSFEEDS, kind_of, mi
 from forebay.outfeed.errors import MigrationError
 from unit.migration.inn.inputs import sample_file
 
-pytestmark = pytest.mark.slow
-
 FUNNEL = "innfeed!:!*:Tc,Wnm*:/usr/lib/news/bin/innfeed\n"
 
 
