@@ -72,6 +72,15 @@ def test_fully_acknowledged_conduit_is_no_longer_scheduled(harness):
     assert harness.transmission.busy() == []
 
 
+def test_unacknowledged_samples_are_counted_for_each_peer_until_it_acknowledges_them(harness):
+    harness.write(1, 2, 10.0)
+    harness.write(2, 1, 10.0)
+    harness.housekeep(11.0)
+    assert [harness.transmission.unacknowledged_by(peer) for peer in harness.peers] == [0, 2, 1]
+    harness.acknowledge(1, 11.5)
+    assert [harness.transmission.unacknowledged_by(peer) for peer in harness.peers] == [0, 0, 1]
+
+
 def test_acknowledgement_resumes_blocked_writes(harness):
     write = harness.write(1, 3, 10.0)
     assert write.pending == 1

@@ -159,6 +159,25 @@ def test_refused_subscriber_can_resubscribe_once_the_slot_is_free():
     assert two.received == {"/a": [b"1"]}
 
 
+def test_only_subscriber_keeps_its_slot_during_an_outage_and_receives_the_samples_afterwards():
+    net = SimNet(63)
+    source, sink = (Program(net, name, lease=1.0, session={"resume_period": 60.0}) for name in ("source", "sink"))
+    connect_all(net, source, sink)
+    source.define("/a", unicast=True)
+    net.run(1.0)
+    sink.subscribe("/a")
+    publisher = source.publish("/a")
+    net.run(1.0)
+    net.part(["source"], ["sink"])
+    net.run_until(lambda: not source.sim.peers)
+    source.write(publisher, b"1")
+    net.run(1.0)
+    net.heal()
+    net.run(5.0)
+    assert sink.received == {"/a": [b"1"]}
+    assert sink.refusals == source.sim.listener.failures == []
+
+
 def test_result_for_an_unknown_resource_is_ignored(unicast):
     unicast.events()
     unicast.receive_from(0, Result(255, ResultStatus.OTHER, 77))

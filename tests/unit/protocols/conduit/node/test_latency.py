@@ -46,6 +46,15 @@ def test_rest_of_a_burst_shares_a_datagram_that_leaves_after_one_round_trip(reli
     assert len(device.sent) == 2
 
 
+@pytest.mark.parametrize(("budget", "may_gather"), [(0.0, False), (0.001, True)])
+def test_publisher_is_offered_capacity_to_gather_writes_only_with_a_latency_budget(budget, may_gather):
+    net = SimNet(1, LINK)
+    device, _ = pair(net, conduit=ConduitSettings(latency_budget=budget))
+    publisher = device.publish(RID)
+    net.run(1.0)
+    assert (device.node.write_capacity(publisher, net.now).samples > 0) == may_gather
+
+
 @reliable_or_not
 def test_lone_sample_waits_for_a_budget_above_the_default(reliable):
     net = SimNet(1, LINK)

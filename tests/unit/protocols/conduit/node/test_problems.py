@@ -8,6 +8,7 @@ from forebay.protocols.conduit.session.session_housekeeper import SessionHouseke
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
 from support.conduit.simulated_network import GROUP, SimNet, numbered
 from support.conduit.wan import RID, Feeder, pair, start
+from unit.protocols.conduit.node.tunnels import limit_size
 
 pytestmark = pytest.mark.slow
 
@@ -46,11 +47,6 @@ def test_restarts_and_outages_are_reported_but_a_shutdown_is_not():
     net.pump(other)
     net.run(0.1)
     assert kinds(hub) == [ProblemKind.RECONNECTED, ProblemKind.LEASE_EXPIRED]
-
-
-def limit_size(link, limit):
-    transmit = link.transmit
-    link.transmit = lambda size, now: transmit(size, now) if size <= limit else None
 
 
 @pytest.mark.parametrize("limit", [1100, 600])
