@@ -1,6 +1,7 @@
 """`deliver` repeats exactly the samples that may not have reached a subscriber. The node is a fake."""
 
 import asyncio
+from unittest.mock import Mock
 
 import pytest
 from grpc import StatusCode
@@ -10,8 +11,10 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.deliver_call import NOT_STORED, DeliverCall
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.cancellation import failed
+from support.client.scripted_conduit import SHUTDOWN_ERROR
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
+from unit.client.conduitservice.fake_node import FakeStream
 
 SAMPLES = [b"a", b"b", b"c"]
 
@@ -158,3 +161,15 @@ async def test_drained_raises_the_error_of_a_refused_call_instead_of_repeating_i
     with pytest.raises(PermissionDeniedError):
         await publisher.drained()
     assert len(node.drains) == 1
+
+
+async def test_samples_wait_for_the_new_attachment_instead_of_using_the_old_stream(node, publisher):
+    reattaching = FakeStream()
+    node.Attach = Mock(return_value=reattaching)
+    node.attaches[-1].send(SHUTDOWN_ERROR)
+    await eventually(lambda: node.Attach.called, every=0)
+    publishing = asyncio.create_task(publisher.publish(SAMPLES))
+    await settle()
+    assert node.batches == []
+    reattaching.send(pb.AttachResponse(client=b"new", peer_id=b"node"))
+    assert ((await publishing).accepted, node.batches) == (3, [b"abc"])
