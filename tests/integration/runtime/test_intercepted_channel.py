@@ -5,20 +5,16 @@ import pytest
 
 from forebay.runtime.grpc.intercepted_channel import with_plain_streams
 from forebay.runtime.network.proxy import GRPC_DIRECT
+from integration.runtime.relaying import StreamStreamInterceptor
 
 pytestmark = pytest.mark.quick
-
-
-class PassThrough(grpc.aio.StreamStreamClientInterceptor):
-    async def intercept_stream_stream(self, continuation, details, requests):
-        return await continuation(details, requests)
 
 
 async def refuse(_, context):
     await context.abort(grpc.StatusCode.PERMISSION_DENIED, "refused")
 
 
-@pytest.mark.parametrize("interceptors", [[], [PassThrough()]], ids=["plain", "intercepted"])
+@pytest.mark.parametrize("interceptors", [[], [StreamStreamInterceptor()]], ids=["plain", "intercepted"])
 async def test_every_read_of_a_failed_stream_raises_its_error(interceptors):
     handlers = {"Chat": grpc.stream_stream_rpc_method_handler(refuse)}
     server = grpc.aio.server(handlers=[grpc.method_handlers_generic_handler("Test", handlers)])

@@ -10,6 +10,7 @@ import pytest
 from forebay.runtime import ClientChannel
 from forebay.runtime.grpc.handlers import Requests
 from forebay.runtime.network.proxy import GRPC_DIRECT
+from integration.runtime.relaying import StreamStreamInterceptor, UnaryStreamInterceptor
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 
@@ -49,22 +50,6 @@ async def test_cancelled_read_takes_its_request_out_of_grpc(is_malformed, caplog
         may_end.set()
         await server.stop(None)
     assert "Exception in callback" not in caplog.text
-
-
-class UnaryStreamInterceptor(grpc.aio.UnaryStreamClientInterceptor):
-    async def intercept_unary_stream(self, continuation, details, request):
-        return relay(await continuation(details, request))
-
-
-class StreamStreamInterceptor(grpc.aio.StreamStreamClientInterceptor):
-    async def intercept_stream_stream(self, continuation, details, requests):
-        return relay(await continuation(details, requests))
-
-
-async def relay(call):
-    """Pass on the responses of a call, as OpenTelemetry's interceptors do."""
-    async for response in call:
-        yield response
 
 
 @pytest.mark.parametrize(
