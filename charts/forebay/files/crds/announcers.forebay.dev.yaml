@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:1960d94f1bca84ed7d01f28fce2d9f3b2ef69be14f970f7693464c5d559fca19
+    forebay.dev/checksum: sha256:a26c312eac124da364bb17bebe319051daa7fa73fc8c2b28cfe8dd2ac615e654
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -69,7 +69,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A BitTorrent tracker that answers announces and forwards them to upstream trackers. This schema is from
-          Forebay 0.11.0.
+          Forebay 0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:b75197a9b15fa999843182a3310bebf26dfcf3d7e105d2a7443dbae522ef643b
+    forebay.dev/checksum: sha256:08c624e26110118f4e69ce595e4506535d2fd0a728fe9cc8b88804dbd8cfec04
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -72,7 +72,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A Spark job that compacts a Spill's backlogs, processes an Outfeed's data, or archives a Store's queues.
-          This schema is from Forebay 0.11.0.
+          This schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d46f33e6bab5bf5e0f674af46fd813737f53b470bd8553256fbffc7f4d4af864
+    forebay.dev/checksum: sha256:fae1bdc4bd7852faa2abc0089dbd78f3f0013a6590b2dd006a55f28d0967cf6b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -59,7 +59,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Publish/subscribe nodes that exchange samples with peers over lossy networks. This schema is from Forebay
-          0.11.0.
+          0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ac9603e1e29267c0bffd5f04cdc21452097c3a99804186d5f6b0fd9020594485
+    forebay.dev/checksum: sha256:9dbb0bd1c5e23a1c52c5134459caaa9e5c3dc133b0f352359ea3ca216967c749
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.announcerRef.name
     schema:
       openAPIV3Schema:
-        description: An upstream tracker that an Announcer forwards announces to. This schema is from Forebay 0.11.0.
+        description: An upstream tracker that an Announcer forwards announces to. This schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

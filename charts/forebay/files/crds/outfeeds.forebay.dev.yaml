@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:7470fe60962d26bfc9d40e1c7c540f3e384ccb558b098a3c99aa4e69a1df895e
+    forebay.dev/checksum: sha256:67b5fafbbf46cfcfe85c12f19d2b80b500ae11387718e809174647cce47d63e2
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -54,7 +54,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A service that accepts each Usenet article once and feeds it to NNTP peers. This schema is from Forebay
-          0.11.0.
+          0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c97d6ef2914d5ebaa892b2bb98856562e047bdee0d1884ebd77ef8dae9ae59cd
+    forebay.dev/checksum: sha256:586afc859c1ffbb43aae3f9e046ba032ec8ca23ba9514efd6c517adcb23b2c7f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -53,7 +53,7 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Degraded")].status
     schema:
       openAPIV3Schema:
-        description: An NNTP peer that an Outfeed sends articles to. This schema is from Forebay 0.11.0.
+        description: An NNTP peer that an Outfeed sends articles to. This schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:02b887b7366451a770317a0e626614990a108a01acecfedee69afbb7bf3987c9
+    forebay.dev/checksum: sha256:8dcdce9ed4b420480d09fc5af48959cb033f0aec086e458c3809b630995807c6
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.routerRef.name
     schema:
       openAPIV3Schema:
-        description: An outgoing link from a Router to the routers of another domain. This schema is from Forebay 0.11.0.
+        description: An outgoing link from a Router to the routers of another domain. This schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:251e467a910dde30f62f5edbaccba04e8e6fe9979588558cacea5e794b62233f
+    forebay.dev/checksum: sha256:2e36020e47d9179228c1ed0579ddf571c5b62a07f264a13597e34302616e20b4
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -64,7 +64,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A group of routers (a domain) that deliver messages between named endpoints, which are called threads.
-          This schema is from Forebay 0.11.0.
+          This schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c5db855a8de27c6bf80d86c5a5091fa5a29a1ca0a0eb51847113ba316fa55808
+    forebay.dev/checksum: sha256:eeddd1e96730ef16b2f2053c738b0b59cea891e2f7e0e427f94fc1eabbca0171
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -56,7 +56,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A schedule on which a Store or an Outfeed is backed up to object storage. This schema is from Forebay
-          0.11.0.
+          0.12.0.
         type: object
         required:
         - spec

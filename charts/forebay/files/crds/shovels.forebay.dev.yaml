@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:20dafe17f4f8c0c4394eca8234fe643c3b41ca863b77c144167300f28dd3d565
+    forebay.dev/checksum: sha256:0e5aa432b8cbabbb5c17ec89dabbb2cab2ae48a6e2e97ea9b6a1f364c3b926ea
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -64,7 +64,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A service that moves messages from one service to another, at least once and in order. This schema is
-          from Forebay 0.11.0.
+          from Forebay 0.12.0.
         type: object
         required:
         - spec

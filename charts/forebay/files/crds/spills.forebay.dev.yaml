@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:2e04b8c9b4d2aaa24a76fc241e7f8898a9f3fe91225905749c0b3ad43c3a63a3
+    forebay.dev/checksum: sha256:d102cb05bf47057dd26fb7c4e423514f77af450c75e9cfb8814cf8d7fb5944e3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -54,7 +54,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A Redis or Valkey server. Services move the backlogs that do not fit in their memory to its streams.
-          This schema is from Forebay 0.11.0.
+          This schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d1a23a6a8b1b06df2d892fcc63848c649429c40811303a84f4b37530e85db26b
+    forebay.dev/checksum: sha256:3af7df3f5edc94d0a0ebffcc28a65b8bfd9dbc21a78bdd7ddeab52991820840b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: An exchange of a Store, which routes published messages to queues. This schema is from Forebay 0.11.0.
+        description: An exchange of a Store, which routes published messages to queues. This schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

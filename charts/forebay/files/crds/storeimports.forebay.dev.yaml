@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:461ec258ab527f884ded1649a6ea924b6478aad74a5fab29cd3a903b206e7acb
+    forebay.dev/checksum: sha256:d26e218933dae8dd28967d45a9bea6871128f5549e568aec1e51a6acf33925e6
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -43,7 +43,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Queues, exchanges and bindings that a Store declares once. Clients can then change or delete them. This
-          schema is from Forebay 0.11.0.
+          schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:5a814fff623f87515f513a5ee21cb621d7faeec8ae7a8a68d7c3167c10e1adb8
+    forebay.dev/checksum: sha256:d8f843045118b18a5170ef8f1708570cac136f87f883eade0f7022f467c855cf
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -52,7 +52,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Settings for the present and future queues and exchanges of a Store whose names match a pattern. This
-          schema is from Forebay 0.11.0.
+          schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

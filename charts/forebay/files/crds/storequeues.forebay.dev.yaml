@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:3d01a4fa66be825bdca44f16648d0242edd478984ea1ffa3d4cdfeaf73aad5e5
+    forebay.dev/checksum: sha256:48ca1f2b849c884127fd2fa46a52e7c91665426e886c3af930fef5602aa92c43
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -59,7 +59,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A queue of a Store, with the routing keys that it receives, its limits and its handling of failed messages.
-          This schema is from Forebay 0.11.0.
+          This schema is from Forebay 0.12.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:58e37a8fe78ead06a1b75020b81d137a431319ac254f19fc3db5d2dca2f2455e
+    forebay.dev/checksum: sha256:34943a36ae7adb175ec63cee2653cae81b8ba194ae606bc8a8661f6d784930fc
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -68,7 +68,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A message broker whose queues keep messages until they are acknowledged. This schema is from Forebay
-          0.11.0.
+          0.12.0.
         type: object
         required:
         - spec
