@@ -16,7 +16,6 @@ from pathlib import Path
 import yaml
 
 import forebay
-from compat.behavior.records import record_behavior
 from compat.deployment import (
     ACKNOWLEDGED,
     ARTICLES,
@@ -117,7 +116,6 @@ def main(release: Path, target: Path) -> None:
         add_names(RELEASED_DATA / f"{name}.txt", VERSION, lines)
     build = [FOREBAY.with_name("buf"), "build", release / "protos", "--exclude-source-info"]
     subprocess.run([*build, "--output", target / "protos.binpb"], check=True)
-    record_behavior(release, target)
     recorders = [partial(record_data, ending) for ending in ENDINGS]
     recorders += record_broker, record_store_state, record_handover, record_erasure
     recorders += record_router_backlog, record_backlogs, record_packed_backlogs, record_import

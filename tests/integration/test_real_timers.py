@@ -11,7 +11,6 @@ import grpc
 import pytest
 from grpc.aio import AioRpcError
 
-from compat.behavior.idle_streams import opened
 from forebay.backup.image import RETAINED
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.console.source import Endpoint
@@ -26,6 +25,7 @@ from support.common.commands import start_command
 from support.common.console import console_session
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
+from support.common.idle_streams import opened
 from support.conduit.loopback_nodes import URI, locator_of, numbered, settings
 from support.peers.valkey import run_valkey
 

@@ -4,7 +4,6 @@ import asyncio
 
 import pytest
 
-from compat.behavior.idle_streams import URI, LocalOutfeed, LocalStore, flush, let_time_pass, opened, running
 from forebay.pb.conduit.v1 import conduit_pb2
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.pb.outfeed.v1 import outfeed_pb2
@@ -14,6 +13,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.grpc import server
 from forebay.runtime.grpc.limits import keepalive_options
 from support.common.direct import insecure_channel
+from support.common.idle_streams import URI, LocalOutfeed, LocalStore, flush, let_time_pass, opened, running
 from support.conduit.server import ConduitServer
 from support.peers.valkey import run_valkey
 
