@@ -1,1 +1,0 @@
-"""The former location of `forebay.protocols.conduit`. Only its errors were public."""
