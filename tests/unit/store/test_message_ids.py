@@ -210,17 +210,17 @@ async def test_replayed_message_is_no_duplicate(store):
     assert await stored(store) == "a" * 5
 
 
-@pytest.mark.parametrize(("origin", "expected"), [(None, "aab"), (pb.Origin(publisher="shovel", numbers=[1]), "ab")])
-async def test_replay_of_an_older_client_is_recognized_by_its_stream(store, origin, expected):
+@pytest.mark.parametrize("origin", [None, pb.Origin(publisher="shovel", numbers=[1])], ids=["program", "shovel"])
+async def test_forwarded_message_with_a_known_id_is_a_duplicate(store, origin):
     await send(store, with_ids("a"))
     forwarded = Messages.of(with_ids("a"))
     forwarded.forwarding, forwarded.origin = True, origin
-    forwarder = RecordingPublisher(store.hub, "replay")
+    forwarder = RecordingPublisher(store.hub, "forwarder")
     other = RecordingPublisher(store.hub, shared=forwarder.shared)
     forwarder.session.publish(1, forwarded)
     other.send(with_ids("ab"))
     assert [*await forwarder.outcomes(1), *await other.outcomes(2)] == [CONFIRMED] * 3
-    assert await stored(store) == expected
+    assert await stored(store) == "ab"
 
 
 @pytest.fixture
