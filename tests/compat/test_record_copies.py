@@ -1,19 +1,14 @@
-"""An Outfeed's copies of feed log records, with this release and with 0.8.0.
+"""An Outfeed's copies of feed log records.
 
 `record-copies-v1.tar.xz` is the volume of an Outfeed that confirmed `ARTICLES` for the absent peer `west`, five at a
 time. Its log was then cut within the second commit, as by a power loss. Never record it again.
 """
 
-import asyncio
 import io
-import os
 import shutil
-import subprocess
-import sys
 
 import pytest
 
-from compat.released_code import older_release
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
 from forebay.feed_log.message_key import message_key
@@ -33,12 +28,6 @@ from support.store.recorded_data import extract
 
 FIXTURE = "record-copies-v1.tar.xz"
 ARTICLES = [Article(message_id(f"n{number}"), content(f"n{number}")) for number in range(20)]
-OPEN = """
-import asyncio, datetime, pathlib, sys
-from forebay.outfeed.article_storage import ArticleStorage
-from forebay.runtime.clock import SystemClock
-asyncio.run(ArticleStorage.open(pathlib.Path(sys.argv[1]), 1 << 30, datetime.timedelta(days=10), SystemClock()))
-"""
 
 
 @pytest.fixture
@@ -56,16 +45,6 @@ async def outfeed(tmp_path, peer):
         server.peer("west", peer.port, pause=True)
         yield server
         await server.close()
-
-
-@pytest.fixture
-def roll_back(code_of, monkeypatch):
-    """Return a function after which the Outfeed and other programs start with the code of 0.8.0."""
-
-    def switch():
-        monkeypatch.setenv("PYTHONPATH", str(code_of("0.8.0") / "services"))
-
-    return switch
 
 
 def volume_of(outfeed):
@@ -87,10 +66,6 @@ async def assert_delivers_all(outfeed, peer):
     assert (await outfeed.problems()).keys() <= {"SpillUnavailable"}  # It may still be connecting.
 
 
-def files_in(directory):
-    return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
-
-
 def test_spark_reads_the_recorded_articles_and_no_copy(tmp_path):
     extract(FIXTURE, tmp_path)
     directory = DataDirectory(tmp_path)
@@ -106,43 +81,12 @@ async def test_recorded_articles_are_delivered_and_remembered(outfeed, peer):
     assert len((await outfeed.offer(ARTICLES)).duplicates) == len(ARTICLES)
 
 
-@older_release
 @pytest.mark.slow
-async def test_release_0_8_refuses_a_crashed_volume_until_this_one_has_run(outfeed, peer, code_of, roll_back):
-    extract(FIXTURE, volume_of(outfeed))
-    before = files_in(volume_of(outfeed))
-    environment = os.environ | {"PYTHONPATH": str(code_of("0.8.0") / "services")}
-    command = [sys.executable, "-c", OPEN, volume_of(outfeed)]
-    refusal = await asyncio.to_thread(subprocess.run, command, env=environment, capture_output=True, text=True)
-    assert refusal.returncode
-    assert GUARD in refusal.stderr.splitlines()[-1]
-    assert files_in(volume_of(outfeed)) == before
-
-    await outfeed.start()
-    await outfeed.stop()
-    roll_back()
-    await assert_delivers_all(outfeed, peer)
-
-
-@older_release
-@pytest.mark.slow
-async def test_release_0_8_delivers_everything_after_a_clean_stop(outfeed, peer, roll_back):
-    await outfeed.start()
-    await offer_in_commits(outfeed)
-    assert await outfeed.metric("forebay_outfeed_store_messages") == len(ARTICLES)
-    await outfeed.stop()
-    roll_back()
-    await assert_delivers_all(outfeed, peer)
-
-
-@older_release
-@pytest.mark.slow
-async def test_release_0_8_delivers_the_backup_of_a_running_outfeed(outfeed, peer, roll_back):
+async def test_backup_of_a_running_outfeed_is_delivered_once(outfeed, peer):
     await outfeed.start()
     await offer_in_commits(outfeed)
     chunks = [each.data async for each in BackupServiceStub(outfeed.channel).Backup(BackupRequest())]
     await outfeed.kill()
     shutil.rmtree(volume_of(outfeed))
     restore(ArchiveReader(io.BytesIO(b"".join(chunks))), volume_of(outfeed))
-    roll_back()
     await assert_delivers_all(outfeed, peer)

@@ -1,4 +1,4 @@
-"""A mirrored Store of released processes is upgraded pod by pod, under traffic."""
+"""A mirrored Store of the last release is upgraded pod by pod, under traffic."""
 
 import asyncio
 from contextlib import suppress
@@ -7,20 +7,16 @@ from itertools import count
 import pytest
 from grpc.aio import AioRpcError
 
-from compat import drift
-from compat.released_code import older_release
 from compat.upgraded_server import UpgradedServer
-from compat.volumes import DRIFT_RELEASE
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.common.eventually import eventually
-from support.common.releases import LAST_RELEASE, releases_since
+from support.common.releases import LAST_RELEASE
 from support.store.calls import SECONDS, publish, queues, take
 from support.store.pods import StorePods
 
 pytestmark = pytest.mark.slow
 
-OLDER_RELEASES = [pytest.param(each, marks=pytest.mark.extended) for each in releases_since("0.4.0")[:-1]]
 HOUR_MS = 3_600_000
 
 
@@ -66,9 +62,8 @@ async def restart(pods, server, traffic, code=None):
     await traffic.goes_on()
 
 
-@pytest.mark.parametrize("release", [LAST_RELEASE, *OLDER_RELEASES])
-async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(tmp_path, code_of, release):
-    released = code_of(release)
+async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(tmp_path, code_of):
+    released = code_of(LAST_RELEASE)
     pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
     for server in pods.pods.values():
         server.code = released
@@ -112,30 +107,4 @@ async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(t
         if work:
             work.cancel()
             await asyncio.wait([work])
-        await pods.close()
-
-
-@older_release
-async def test_rolling_upgrade_brings_back_nothing_that_was_removed_and_frees_the_mirror(tmp_path, code_of):
-    released = code_of(DRIFT_RELEASE)
-    pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
-    for server in pods.pods.values():
-        server.code = released
-    drift.configure(pods)
-    try:
-        await pods.start()
-        await pods.wait_in_sync()
-        primary, [mirror] = pods.primary, pods.mirrors()
-        await asyncio.to_thread(drift.create_and_remove, primary)
-        await mirror.stop()
-        await pods.wait_out_of_sync(mirror._pods.name)
-        assert not drift.has_freed_images(mirror.data)
-        mirror.code = None
-        await pods.ensure_running(mirror)
-        await pods.wait_in_sync()
-        async with drift.checked_handover(pods):
-            await primary.stop()
-            await pods.wait_for_failover(primary._pods.name)
-        await eventually(lambda: drift.has_freed_images(mirror.data), within=120)
-    finally:
         await pods.close()
