@@ -13,3 +13,7 @@ breaking:
     - FILE_SAME_GO_PACKAGE
     - FILE_SAME_JAVA_OUTER_CLASSNAME
     - FILE_SAME_JAVA_PACKAGE
+  ignore_only:
+    # 0.11.0 serves `MirrorService.Follow`, but never calls it. Delete this entry when 0.12.0 is the last release.
+    RPC_NO_DELETE:
+      - forebay/store/v1/mirror.proto

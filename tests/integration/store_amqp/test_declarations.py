@@ -1,6 +1,5 @@
 """Declared queues, exchanges and delayed messages across restarts, deletions and configuration changes."""
 
-import json
 import random
 from itertools import islice
 
@@ -36,10 +35,6 @@ async def crash(server):
     await server.start()
 
 
-def catalog_version(server):
-    return json.loads((server.data / "catalog.json").read_text())["version"]
-
-
 @pytest.mark.quick
 async def test_durable_declarations_survive_a_crash_and_a_configuration_change(server, connect):
     channel = connect(server)
@@ -56,7 +51,7 @@ async def test_durable_declarations_survive_a_crash_and_a_configuration_change(s
     for key in ("a.2", "b.2"):
         publish(channel, key, key.encode(), "events")
     assert drain(channel, "kept") == [bytes(10_000), b"a.2"]
-    assert (list(await queues(server)), catalog_version(server)) == (["kept"], 2)
+    assert list(await queues(server)) == ["kept"]
     assert "DetachedData" not in {each.reason for each in await server.degradations()}
 
 
@@ -66,7 +61,7 @@ async def test_exclusive_queue_has_no_files_and_ends_with_its_connection(server,
     publish(channel, name, b"x")
     with pytest.raises(ChannelClosedByBroker, match="405"):
         connect(server).basic_get(name)
-    assert (list((server.data / "data/queues").iterdir()), catalog_version(server)) == ([], 1)
+    assert list((server.data / "data/queues").iterdir()) == []
     channel.connection.close()
     assert await queues(server) == {}
 

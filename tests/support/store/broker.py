@@ -26,9 +26,6 @@ class FakeLifecycle:
         self.report.retention = inf
         self.retained = []
 
-    async def allow_unmanaged(self):
-        pass
-
     def has_entry(self, data_id):
         return False
 

@@ -24,7 +24,7 @@ ASSIGNMENTS = {
             "viewer": "GetStore ListQueues ListExchanges ListBindings ListConnections ListClientEvents ListSessions "
             "ListRetained",
             "": "Purge Resend DeclareQueue DeleteQueue DeclareExchange DeleteExchange Bind Unbind DeleteSession "
-            "DeleteRetained LoadMqttState CloseConnections Follow Replicate GetReplica Promote",
+            "DeleteRetained LoadMqttState CloseConnections Replicate GetReplica Promote",
         },
     ],
     "Outfeed": [

@@ -93,12 +93,13 @@ def test_random_assignments_never_lose_or_share_a_catalog_entry(steps):
 
 
 @pytest.mark.parametrize("content", [VERSION_1, codecs.BOM_UTF8 + VERSION_1.replace(b"\n", b"\r\n\r\n")])
-def test_catalog_format_version_1_is_read_and_written(tmp_path, content):
+def test_catalog_format_version_1_is_read_and_written_as_version_2(tmp_path, content):
     catalog_file.write(tmp_path, content)
     catalog = catalog_file.read(tmp_path, SERVICE)
     assert [(each.id, each.name, each.detached_seconds) for each in catalog.detached()] == [("1", "a", 9)]
     catalog_file.write(tmp_path, catalog_file.CatalogEncoder().encode(catalog))
     assert catalog_file.read(tmp_path, SERVICE) == catalog
+    assert (tmp_path / catalog_file.NAME).read_bytes().startswith(b'{"version": 2,')
 
 
 @pytest.mark.parametrize(

@@ -47,4 +47,4 @@ def test_tenant_cannot_use_up_the_calls_of_administrators_and_mirrors(admitted, 
     assert admitted("greedy", f"{STORE}/GetQueue") == FITTING // 2
     assert admitted("greedy", f"{STORE}/CloseConnections", at_most=1, is_administrator=True)
     assert admitted("", f"{STORE}/GetQueue", at_most=1)
-    assert admitted("", "forebay.store.v1.MirrorService/Follow", streaming=True, at_most=1)
+    assert admitted("", "forebay.store.v1.MirrorService/Replicate", streaming=True, at_most=1)

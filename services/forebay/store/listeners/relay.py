@@ -26,7 +26,7 @@ CLAIM = struct.Struct(f"!16p56p{RUN_BYTES}sH")
 """Binary layout of the header that a mirror pod sends when it relays a client connection to the primary.
 
 The fields are the listener name, the client's host, the mirror's run ID and the client's port. The run ID identifies
-one start of the mirror; see `run_of`. Release 0.3.0 treats it as padding.
+one start of the mirror; see `run_of`.
 """
 OFFER = struct.Struct(f"!H{KEY_BYTES}s")
 """Binary layout of a pod's relay port and key, which mirror pods need to relay client connections to it."""

@@ -13,7 +13,7 @@ RUN_BYTES = 8
 UNKNOWN_RUN = bytes(RUN_BYTES)
 """The all-zero ID, which means that the relaying mirror's process is unknown; see `run_of`.
 
-Mirror pods of release 0.3.0 send it, because they do not identify their process.
+A mirror pod sends it if it has no relay port of its own, from whose offer the ID is derived.
 """
 GATHER_SECONDS = 0.1
 """Seconds to wait before asking whether the mirror pods that relay client connections still run.
@@ -48,7 +48,7 @@ class RelayProbe:
     def check(self, run: bytes) -> asyncio.Future[bool]:
         """Return a future for whether the mirror process with the ID `run` is still relaying connections.
 
-        An old mirror sends `UNKNOWN_RUN`, which identifies no process. The result is then true only if all pods answer.
+        `UNKNOWN_RUN` identifies no process. The result for it is true only if all pods answer.
         """
         if not self._gathering:
             task = asyncio.create_task(self._probe())

@@ -23,7 +23,7 @@ def refusal(directory: Path, accepted: str | None) -> Degradation | None:
     if state is None:
         return None
     joined = state.in_sync.members or state.incomplete or state.damaged
-    # Without a cluster identity, it has followed an older release, or was still empty.
+    # Without a cluster identity, it was written by a release that had none, or was still empty.
     unidentified = not state.cluster and (state.epoch or not (directory / catalog_file.NAME).exists())
     name = f"replica-{state.cluster[:8] or 'unknown'}"
     if accepted == name or not (joined or unidentified):

@@ -76,7 +76,7 @@ def test_unlisted_client_is_denied_whatever_the_rules():
 
 @pytest.mark.parametrize("access", [[], [{"principal": "@forebay"}]])
 def test_only_the_pods_of_a_store_may_replicate_whatever_the_rules(access):
-    shop, follow = store_model(access=access), full_method("Store", "Follow")
+    shop, follow = store_model(access=access), full_method("Store", "Replicate")
     assert denial_at(shop, "shop-store.news.svc", follow) == ""
     assert "only the Store's own pods" in denial_at(shop, "kubectl.news.client.forebay", follow)
 

@@ -123,7 +123,11 @@ async def test_each_login_gives_exactly_its_identity(server):
 @pytest.mark.parametrize("peer", [REMOTE, LOCAL])
 async def test_password_allows_no_service_that_ignores_permissions(server, peer):
     admin = login_metadata("admin", PASSWORD, None)
-    for method in ("config.v1.ConfigService/Apply", "backup.v1.BackupService/Backup", "store.v1.MirrorService/Follow"):
+    for method in (
+        "config.v1.ConfigService/Apply",
+        "backup.v1.BackupService/Backup",
+        "store.v1.MirrorService/Replicate",
+    ):
         assert await server.identify(admin, peer, f"forebay.{method}") == "PERMISSION_DENIED"
 
 

@@ -6,13 +6,9 @@ from dataclasses import replace
 import pytest
 
 from forebay.msgstore import QueueIndex, RealDisk
-from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 from forebay.store.backing import registry
 from forebay.store.backing.variable import open_variable
-from forebay.store.replication.lease import LeaseState
 from forebay.store.replication.mirror import state_file
-from support.store.simulation.network import Channel
 from support.store.simulation.world import scenario, simulate
 from support.suite.cases import long_except
 
@@ -203,37 +199,6 @@ async def test_data_written_without_mirrors_is_set_aside_when_its_old_cluster_re
     world.spec["mirrors"] = 2
     await world.start()
     assert (single.name, "DivergedDataRetained") in world.problems()
-
-
-@scenario
-async def test_full_copy_from_a_previous_release_primary_keeps_old_data_until_complete(world):
-    """The test plays that primary; tests/e2e has the real one."""
-    assert await world.publish("plain", 5)
-    legacy, (node, other) = world.primary, world.mirrors()
-    for each in (other, node):
-        await stopped(world, each)
-    legacy.node.kill()
-    (node.directory / state_file.NAME).unlink()
-    lease = legacy.pod._cluster.lease
-    legacy.alive = True  # only for its calls
-    await lease.read()
-    await lease.write(LeaseState(legacy.name, 7, "", (legacy.name,)))
-    node.start()
-    await world.until(lambda: node.process.pod.mirror.accepting)
-    call = MirrorServiceStub(Channel(world.network, legacy, node.name)).Follow()
-    entries = pb.MirrorEntries(first=3, ids=b"a" * 16 + b"b" * 16, sizes=[4, 4], bodies=[b"\x12\x02m3", b"\x12\x02m4"])
-    changes = [{"opened": {"next": [5]}}, {"published": entries}, {"acknowledged": {"first": 3, "count": 1}}]
-    await call.write(pb.FollowRequest(begin=pb.FollowBegin(epoch=7, primary=legacy.name)))
-    await call.write(pb.FollowRequest(changes=[pb.QueueChange(uid="uid-plain", **each) for each in changes], step=1))
-    assert (await call.read()).step == 1
-    assert node.process.pod.volume.replica.messages == 5
-    await call.write(pb.FollowRequest(complete=True, step=2))
-    assert (await call.read()).step == 2
-    await lease.write(LeaseState("", 7, "", (legacy.name, node.name)))
-    call.cancel()
-    legacy.alive = False
-    await world.until(lambda: world.primary)
-    assert await world.contents("plain") == [b"m4"]
 
 
 @scenario

@@ -7,7 +7,6 @@ from unittest.mock import patch
 import pytest
 
 from forebay.lifecycle import catalog_file
-from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary.changes import LevelRecorder
 from support.store.simulation.world import scenario, simulate
 
@@ -148,14 +147,6 @@ async def test_traffic_with_dead_letters_and_transient_messages_is_no_difference
             assert await compare(world) == [("", 0)] * 2
     await running
     assert await world.contents("dead")
-
-
-@scenario
-async def test_mirror_that_does_not_describe_itself_stays_in_sync_without_a_result(world):
-    with patch.object(Replica, "describe", return_value=None):  # as in releases before 0.6.0
-        world.primary.pod.primary.comparison.results.clear()
-        assert await compare(world) == []
-    assert world.all_in_sync()
 
 
 @scenario

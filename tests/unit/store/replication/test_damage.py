@@ -5,11 +5,9 @@ import errno
 
 import pytest
 
-from forebay.lifecycle.losses import DAMAGE, Loss
 from forebay.msgstore import damage_log, scrubber
 from forebay.msgstore.disk import RealFile
 from forebay.msgstore.queue_index import summary
-from forebay.pb.store.v1 import mirror_pb2
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import hub
 from forebay.store.replication.mirror import volume
@@ -409,18 +407,3 @@ def test_unconfirmed_message_of_a_former_primary_is_not_taken_for_a_copy():
         assert (await numbers(world, "source"), losses(world)) == ([], {"source": 1})
 
     simulate(run, mirrors=1)
-
-
-def test_primary_that_knows_no_record_of_losses_does_not_clear_that_of_a_mirror(monkeypatch):
-    async def run(world):
-        await world.start()
-        lifecycle, mirror = world.primary.service._lifecycle, world.mirrors()[0].process
-        await world.on(world.primary, lifecycle.record_losses([Loss(DAMAGE, records=1)]))
-        await world.on(world.primary, lifecycle.clear_losses())
-        catalog = await world.on(mirror, mirror.pod.volume.read_catalog())
-        assert [loss.records for loss in catalog.losses] == [1]
-        world.provoked_repairs = 2  # A real primary of such a release makes no comparisons.
-
-    begin = mirror_pb2.FollowBegin
-    monkeypatch.setattr(mirror_pb2, "FollowBegin", lambda records_losses, **fields: begin(**fields))
-    simulate(run)

@@ -8,7 +8,7 @@ from forebay.runtime import PermissionDeniedError
 from forebay.store.replication.mirror.servicer import MirrorServicer
 
 
-@pytest.mark.parametrize("method", ["Follow", "Replicate", "GetReplica"])
+@pytest.mark.parametrize("method", ["Replicate", "GetReplica"])
 @pytest.mark.parametrize("names", [(), (b"kubectl.news.client.forebay", b"main-store")])
 async def test_only_the_pods_of_the_store_may_replicate_or_fence(method, names):
     servicer, context = MirrorServicer("main-store.news.svc", Mock(), Mock(), bytes), Mock()

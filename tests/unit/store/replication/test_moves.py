@@ -12,6 +12,7 @@ from forebay.store.backing.run import Run
 from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary import changes
+from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.steps import ReceivedStep
 from forebay.store.storage import Storage
 from support.common.fake_clock import FakeClock
@@ -103,31 +104,11 @@ async def test_dead_letter_that_has_reached_the_mirrors_has_left_its_source_ther
     await world.check_replicas()
 
 
-@scenario
-async def test_mirror_of_an_earlier_release_removes_a_moved_message_one_step_later(world):
-    reject = await reject_first_message(world)
-    followers = world.primary.pod.primary.followers
-    assert followers.store_moves
-    old = world.mirrors()[0]
-    followers.in_sync.links[old.name].accepts_moves = False
-    replica = old.process.pod.volume.replica
-    change = replica._change
-
-    async def ignore_moves(each):
-        if not each.HasField("moved"):
-            await change(each)
-
-    replica._change = ignore_moves
-    reject()
-    await asyncio.sleep(1)
-    assert not followers.store_moves
-    assert await counts(world) == [0, 1, 1]
-    await world.check_replicas()
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("accepts_moves", [True, False])
-def test_letter_that_is_set_aside_outlasts_a_failover_once(accepts_moves):
+@pytest.mark.parametrize("store_moves", [True, False], ids=["in sync", "while a mirror catches up"])
+def test_letter_that_is_set_aside_outlasts_a_failover_once(monkeypatch, store_moves):
+    monkeypatch.setattr(Followers, "store_moves", store_moves)
+
     async def run(world):
         await world.start()
         reject = await reject_first_message(world)
@@ -135,8 +116,6 @@ def test_letter_that_is_set_aside_outlasts_a_failover_once(accepts_moves):
         world.configure()
         old = world.primary
         await world.until(lambda: not old.hub.queue("work").spec.retains_dead_letters)
-        for link in old.pod.primary.followers.in_sync.links.values():
-            link.accepts_moves = accepts_moves
         reject()
         await asyncio.sleep(1)
         old.node.kill()

@@ -20,11 +20,6 @@ class MirrorServiceStub:
         Args:
             channel: A grpc.Channel.
         """
-        self.Follow = channel.stream_stream(
-                '/forebay.store.v1.MirrorService/Follow',
-                request_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.SerializeToString,
-                response_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.FromString,
-                _registered_method=True)
         self.Replicate = channel.stream_stream(
                 '/forebay.store.v1.MirrorService/Replicate',
                 request_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.SerializeToString,
@@ -49,20 +44,10 @@ class MirrorServiceServicer:
     deadline, a cancellation or a lost connection.
     """
 
-    def Follow(self, request_iterator, context):
-        """Replication from a primary that predates `Replicate`, and always sends a full copy. The first request has `begin`.
-        Repeat: safe; the copy starts again. Deadline: the mirror falls behind, so set none.
-        buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
-        """
-        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
-        context.set_details('Method not implemented!')
-        raise NotImplementedError('Method not implemented!')
-
     def Replicate(self, request_iterator, context):
         """Brings a mirror up to date and keeps it so. The first request has `begin` and is answered with the inventory.
         A mirror that knows a later epoch refuses with FAILED_PRECONDITION and the reason STALE_EPOCH.
         Repeat: safe; it continues from the inventory. Deadline: the mirror falls behind, so set none.
-        buf:lint:ignore RPC_REQUEST_RESPONSE_UNIQUE
         buf:lint:ignore RPC_REQUEST_STANDARD_NAME
         buf:lint:ignore RPC_RESPONSE_STANDARD_NAME
         """
@@ -90,11 +75,6 @@ class MirrorServiceServicer:
 
 def add_MirrorServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
-            'Follow': grpc.stream_stream_rpc_method_handler(
-                    servicer.Follow,
-                    request_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.FromString,
-                    response_serializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.SerializeToString,
-            ),
             'Replicate': grpc.stream_stream_rpc_method_handler(
                     servicer.Replicate,
                     request_deserializer=forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.FromString,
@@ -124,33 +104,6 @@ class MirrorService:
     "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline" says what remains after a
     deadline, a cancellation or a lost connection.
     """
-
-    @staticmethod
-    def Follow(request_iterator,
-            target,
-            options=(),
-            channel_credentials=None,
-            call_credentials=None,
-            insecure=False,
-            compression=None,
-            wait_for_ready=None,
-            timeout=None,
-            metadata=None):
-        return grpc.experimental.stream_stream(
-            request_iterator,
-            target,
-            '/forebay.store.v1.MirrorService/Follow',
-            forebay_dot_store_dot_v1_dot_mirror__pb2.FollowRequest.SerializeToString,
-            forebay_dot_store_dot_v1_dot_mirror__pb2.FollowResponse.FromString,
-            options,
-            channel_credentials,
-            insecure,
-            call_credentials,
-            compression,
-            wait_for_ready,
-            timeout,
-            metadata,
-            _registered_method=True)
 
     @staticmethod
     def Replicate(request_iterator,

@@ -27,8 +27,8 @@ Respond = Callable[[pb.FollowResponse], Awaitable[None]]
 class StepAnswers:
     """Sends a mirror's acknowledgement for each batch of changes on one replication stream.
 
-    To show that it is still working on a batch, the mirror repeats its previous acknowledgement. Primaries of all
-    releases accept that as a heartbeat.
+    To show that it is still working on a batch, the mirror repeats its previous acknowledgement. The primary
+    accepts that as a heartbeat.
     """
 
     def __init__(self, replica: Replica, disk: DiskMonitor, respond: Respond) -> None:

@@ -194,10 +194,9 @@ class Volume:
     async def incoming(self, cluster: str) -> Replica:
         """Return the replica into which this pod receives a full copy of the primary's data.
 
-        An unfinished copy for the same `cluster` is continued. Otherwise, or if `cluster` is empty, a new one is
-        started.
+        An unfinished copy for the same `cluster` is continued. Otherwise a new one is started.
         """
-        if self._incoming is None or self._incoming.failed or not cluster or cluster != self._incoming_cluster:
+        if self._incoming is None or self._incoming.failed or cluster != self._incoming_cluster:
             await self.discard_incoming()
             self._incoming = await Replica.open(self.directory / INCOMING, self._clock, self.index_location)
             self._incoming.storage.configure(self._spec)

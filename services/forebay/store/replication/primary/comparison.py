@@ -74,8 +74,8 @@ class ReplicaComparison:
     async def compare(self) -> None:
         """Compare each in-sync mirror's data with the primary's, and repair the mirrors that differ.
 
-        A mirror is skipped if it falls out of sync during the comparison, or if its release cannot be compared. Nothing
-        is repaired while the primary has unresolved damage of its own.
+        A mirror is skipped if it falls out of sync during the comparison. Nothing is repaired while the primary has
+        unresolved damage of its own.
         """
         async with self._comparing:
             began = self._clock.wall()
@@ -91,7 +91,7 @@ class ReplicaComparison:
             part = await self._exchange(scan, differences)
             for link in list(differences):
                 answer, link.inventory = link.inventory, None
-                if answer is None:  # The link has failed, or the mirror is of an earlier release.
+                if answer is None:  # The link has failed.
                     del differences[link]
                 else:
                     differences[link].add(part, answer)

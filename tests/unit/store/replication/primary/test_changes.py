@@ -65,7 +65,7 @@ async def test_removal_from_the_shelf_is_replicated(queue, stores):
     assert [each.total_bytes for each in removals] == [10, 10]
 
 
-async def test_removal_has_the_exact_size_that_earlier_mirrors_subtract(queue, stores):
+async def test_removal_has_the_exact_size_of_its_messages(queue, stores):
     publish(queue, [stores.arrival(size=11), stores.arrival(size=200), stores.arrival(size=70_000, embedded=False)])
     queue.checkpoint()
     publish(queue, [stores.arrival(size=3000), stores.arrival(size=15)])

@@ -10,8 +10,8 @@ from forebay.store.replication.steps import REQUEST_BYTES, ReceivedStep, Step
 LARGE = Put(bytes(16), (b"head", Random(1).randbytes(3 * REQUEST_BYTES + 1)))
 
 
-def decode(step, **options):
-    return [pb.FollowRequest.FromString(b"".join(request)) for request in step.encode(**options)]
+def decode(step):
+    return [pb.FollowRequest.FromString(b"".join(request)) for request in step.encode()]
 
 
 def test_a_step_without_changes_is_one_request():
@@ -34,11 +34,6 @@ def test_large_body_is_sent_in_fragments_and_reassembled():
         assert request.ByteSize() < REQUEST_BYTES + 100
         received.add(request)
     assert b"".join(received.bodies[LARGE.id]) == b"".join(LARGE.parts)
-
-
-def test_mirror_of_an_older_release_gets_a_large_body_unfragmented():
-    whole = pb.MirrorContent(id=LARGE.id, data=b"".join(LARGE.parts))
-    assert decode(Step(contents=[LARGE]), pieces=False) == [pb.FollowRequest(contents=[whole])]
 
 
 def test_encoding_does_not_copy_bodies():
