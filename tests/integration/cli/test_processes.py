@@ -45,7 +45,7 @@ async def test_with_tls_only_the_operator_may_apply_but_others_may_use_the_servi
         assert applied.status == 0, applied.err
 
 
-@pytest.mark.parametrize("arguments", [["peers"], ["offer", min(ARTICLES.glob("*.article")), "--patience", "0"]])
+@pytest.mark.parametrize("arguments", [["peers"], ["offer", min(ARTICLES.glob("*.article")), "--retry-timeout", "0"]])
 async def test_command_exits_with_status_3_when_the_service_is_unavailable(arguments, tmp_path):
     result = await forebay("outfeed", *arguments, FOREBAY_OUTFEED=f"unix:{tmp_path}/none")
     assert result.status == 3

@@ -139,15 +139,16 @@ async def test_a_long_publish_shows_its_progress(shared_store, broker):
     assert 0 < counts[0] < 20_000
 
 
-async def test_former_option_names_still_work_as_aliases(forebay, broker):
+async def test_limit_bounds_get_and_consume(forebay, broker):
     broker.publish_many(make_message("jobs", b"x") for _ in range(9))
-    for option in ("--limit", "--count"):
-        assert len((await forebay("store", "get", "jobs", option, 2, "-o", "json")).json()) == 2
-        assert (await forebay("store", "consume", "jobs", option, 2)).out == "x\nx\n"
-    for option in ("--retry-timeout", "--patience"):
-        closed = f"127.0.0.1:{free_port()}"
-        result = await forebay("store", "publish", "jobs", "--body", "x", option, "0s", "--address", closed)
-        assert (result.status, "will be retried" in result.err) == (3, False)
+    assert len((await forebay("store", "get", "jobs", "--limit", 2, "-o", "json")).json()) == 2
+    assert (await forebay("store", "consume", "jobs", "--limit", 2)).out == "x\nx\n"
+
+
+async def test_publish_without_a_retry_timeout_fails_at_once(forebay):
+    closed = f"127.0.0.1:{free_port()}"
+    result = await forebay("store", "publish", "jobs", "--body", "x", "--retry-timeout", "0s", "--address", closed)
+    assert (result.status, "will be retried" in result.err) == (3, False)
 
 
 async def test_empty_ttl_option_publishes_a_message_without_a_ttl(forebay, broker):

@@ -64,14 +64,6 @@ async def test_error_counts_held_messages_separately_from_invalid_ones(server, p
             assert await store.purge("rows") == len(ROWS) - error.count
 
 
-async def test_call_of_the_released_spark_connector_still_keeps_the_order(server):
-    async with Store.connect(server.address) as store:
-        with pytest.raises(OversizedError) as raised:
-            async with store._ordered_publisher("batch", 1, settings=QUICK, exclusive=False) as publisher:
-                await publisher.send(ROWS)
-    assert raised.value.held == 2
-
-
 @pytest.mark.quick
 async def test_key_stays_held_after_a_broken_connection(server):
     async with (

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from forebay.runtime import KubeApi, KubeLease, Lease, LeaseError, SettingsError, in_cluster
-from forebay.runtime.leases.lease import LeaseStatus
+from forebay.runtime.leases.kube_lease import NOTE
 from support.common.fake_clock import FakeClock
 from support.kube.fake_lease_api import TOKEN, FakeLeaseApi
 
@@ -204,31 +204,11 @@ async def test_candidate_waits_its_extra_delay_before_taking_a_released_lease(le
     assert await other.take("pod-2", 15, 2) == 2
 
 
-async def test_lease_note_survives_renewals_and_holder_changes(lease):
+async def test_lease_note_survives_renewals_and_holder_changes(server, lease):
     mine, other = lease(), lease()
     await mine.take("pod-1", 15)
-    assert await mine.write_note("pod-1", "a,b")
+    server.leases["store-a"]["metadata"]["annotations"] = {NOTE: "a,b"}
     assert await mine.renew("pod-1", 15)
     await mine.release("pod-1")
     await other.take("pod-2", 15)
-    assert await other.standing() == LeaseStatus("pod-2", 2, "a,b")
-
-
-async def test_only_the_lease_holder_can_write_its_note(lease):
-    mine, other = lease(), lease()
-    await mine.take("pod-1", 15)
-    assert not await other.write_note("pod-2", "b")
-    assert (await mine.standing()).note == ""
-
-
-async def test_writing_a_lease_note_is_retried_after_a_conflict(server, lease):
-    mine = lease()
-    await mine.take("pod-1", 15)
-    server.before_put = lambda: server.edit("store-a", leaseDurationSeconds=15)
-    assert await mine.write_note("pod-1", "a")
-    assert (await mine.standing()).note == "a"
-
-
-async def test_nonexistent_lease_has_an_empty_status_and_accepts_no_note(lease):
-    assert await lease().standing() == LeaseStatus()
-    assert not await lease().write_note("pod-1", "a")
+    assert server.leases["store-a"]["metadata"]["annotations"][NOTE] == "a,b"

@@ -42,7 +42,7 @@ async def test_consume_prints_published_messages_and_removes_them(store):
         ["confirmed", "duplicate", "unrouted", "refused"],
         ["2", "0", "0", "0"],
     ]
-    assert (await store("consume", "orders", "--count", "2")).out == "one boat hook\ntwo lamps\n"
+    assert (await store("consume", "orders", "--limit", "2")).out == "one boat hook\ntwo lamps\n"
     assert await bodies(store, "orders") == []
 
 
@@ -89,7 +89,7 @@ async def test_publish_exits_with_an_error_for_unrouted_or_refused_messages(stor
 
 async def test_rejected_messages_are_dead_lettered_with_their_history(store):
     await store("publish", "orders.eu", "--body", "no")
-    await store("consume", "orders", "--count", "1", "--then", "reject")
+    await store("consume", "orders", "--limit", "1", "--then", "reject")
     (dead,) = (await store("get", "rejects", "--output", "json")).json()
     (death,) = dead["deaths"]
     assert (dead["body"], death["queue"], death["reason"], death["count"]) == ("no", "orders", "rejected", 1)
@@ -99,14 +99,14 @@ async def test_rejected_messages_are_dead_lettered_with_their_history(store):
 async def test_requeued_messages_keep_their_delivery_count(store):
     await store("publish", "orders", "--body", "a", "--body", "b", "--body", "c")
     assert (await store("consume", "orders", "--prefetch", "2", "--then", "requeue")).out == "a\nb\n"
-    found = (await store("get", "orders", "--count", "9", "--output", "json")).json()
+    found = (await store("get", "orders", "--limit", "9", "--output", "json")).json()
     assert [(each["body"], each["deliveries"]) for each in found] == [("a", 1), ("b", 1), ("c", 0)]
 
 
 async def test_higher_priority_messages_are_consumed_first(store):
     await store("publish", "jobs", "--body", "later")
     await store("publish", "jobs", "--body", "now", "--priority", "9")
-    assert (await store("consume", "jobs", "--count", "2")).out.split() == ["now", "later"]
+    assert (await store("consume", "jobs", "--limit", "2")).out.split() == ["now", "later"]
 
 
 async def test_status_commands_show_queue_and_store_state(store):

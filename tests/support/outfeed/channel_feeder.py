@@ -49,7 +49,7 @@ class FakeOutfeedClient:
         self.verdicts = asyncio.Queue()
 
     async def offer(self, articles, settings):
-        assert settings.patience == float("inf")
+        assert settings.retry_timeout == float("inf")
         reading = asyncio.ensure_future(self.read(articles))
         try:
             given = 0

@@ -17,10 +17,8 @@ from forebay.spill import (
     Dropped,
     Durable,
     Entry,
-    Held,
     Kind,
     LeaseLostError,
-    Loaded,
     Promotion,
     SpillFullError,
     SpillMetrics,
@@ -33,6 +31,7 @@ from forebay.spill.durable import SyncRound
 from forebay.spill.metrics import LossTracker
 from forebay.spill.spool.dead_letters import decode
 from forebay.spill.spool.metadata import ResendWindow
+from forebay.spill.spool.spool import EntryBatch, LoadResult
 from support.spill.compacting import Selector
 
 T = TypeVar("T")
@@ -231,7 +230,7 @@ class MemorySpool:
         """Simulate a takeover by another process."""
         self.streams.lease = object()
 
-    async def load(self) -> Loaded:
+    async def load(self) -> LoadResult:
         async with self._lock:
             self.commands.append("load")
             await asyncio.sleep(0)
@@ -241,7 +240,7 @@ class MemorySpool:
             self._window = ResendWindow()
             self._reported = 0
             self.redis.answer()
-            return Loaded(self.state, fresh, self.redis.run_id)
+            return LoadResult(self.state, fresh, self.redis.run_id)
 
     async def release(self) -> None:
         def release() -> None:
@@ -350,7 +349,7 @@ class MemorySpool:
                     index += count
                     await asyncio.sleep(0)
                     self._require()
-                    yield Held(kind, entries)
+                    yield EntryBatch(kind, entries)
 
     async def purge(self) -> None:
         def purge() -> None:

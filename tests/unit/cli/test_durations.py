@@ -44,7 +44,3 @@ def test_an_invalid_duration_option_names_the_remedy(value, message):
     result = CliRunner().invoke(app, ["top", "--interval", value], env={"COLUMNS": "200"})
     assert result.exit_code == 2
     assert message in result.output
-
-
-def test_former_option_names_are_hidden_from_help(all_options):
-    assert {each.hidden for each in all_options if each.opts in (["--count"], ["--patience"])} == {True}

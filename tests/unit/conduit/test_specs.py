@@ -34,8 +34,8 @@ def resource(uid="0f", **spec):
 
 def test_omitted_spec_fields_yield_the_default_settings():
     settings = settings_of()
-    assert [each.window_octets for each in settings.multicast] == [16384, 16384]
-    assert settings.unicast.window_octets == 65536
+    assert [each.window_bytes for each in settings.multicast] == [16384, 16384]
+    assert settings.unicast.window_bytes == 65536
     assert settings.session.scout_interval == 3
     optional = Extra.FRAGMENTS | Extra.HISTORY | Extra.LIVELINESS | Extra.QUERIES
     assert settings.session.extras.offered == optional | ALWAYS_OFFERED
@@ -57,7 +57,7 @@ def test_explicit_spec_fields_are_mapped_to_node_settings():
         limits={"peers": 3, "declarations": 50, "pendingDeclarations": 20, "queries": 5},
     )
     [first] = settings.multicast
-    assert (first.window_octets, first.window_samples, first.drain_to) == (1024, 7, 0.5)
+    assert (first.window_bytes, first.window_samples, first.drain_to) == (1024, 7, 0.5)
     assert (first.mtu, first.preferred_size, first.latency_budget) == (500, 400, 0)
     assert settings.unicast_by_peer[b"\x0a"].window_samples == 9
     assert settings.session.extras.offered == Extra.HISTORY | Extra.LIVELINESS | ALWAYS_OFFERED

@@ -25,9 +25,9 @@ class FakeLeaseRecord:
         if self.failing:
             raise LeaseError("API away")
 
-    async def take(self, holder, seconds, patience=0.0):
+    async def take(self, holder, seconds, takeover_delay=0.0):
         await self.answer()
-        self.patience = patience
+        self.takeover_delay = takeover_delay
         if self.owner not in ("", holder):
             return None
         self.owner, self.epoch = holder, self.epoch + 1
@@ -200,7 +200,7 @@ async def test_failed_release_leaves_the_lease_to_expire(record, clock):
 
 async def test_takeover_delay_is_passed_to_the_lease_backend(record, clock):
     mine = lease(record, clock)
-    mine.patience = 3.0
+    mine.takeover_delay = 3.0
     await mine.acquire()
-    assert record.patience == 3.0
+    assert record.takeover_delay == 3.0
     await mine.release()

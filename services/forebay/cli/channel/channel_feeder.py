@@ -20,7 +20,7 @@ from forebay.cli.channel.news_spool import MAX_FILE_BYTES, NewsSpool
 from forebay.cli.channel.standard_input import StandardInput
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.outfeed.article_formats import normalize_article
-from forebay.client import AddressedArticle, Offering, OfferSettings, Outcome, OutfeedClient
+from forebay.client import AddressedArticle, OfferSettings, OfferStream, Outcome, OutfeedClient
 from forebay.migration.inn.site_names import resource_name
 from forebay.runtime import ServiceError
 from forebay.runtime.signals import Signals
@@ -235,7 +235,7 @@ class ChannelFeeder:
 
     # Verdicts
 
-    async def _follow(self, offering: Offering) -> None:
+    async def _follow(self, offering: OfferStream) -> None:
         async for verdict in offering:
             self._progress.set()
             for line in [self._sent.popleft() for _ in range(verdict.count)]:

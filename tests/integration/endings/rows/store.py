@@ -221,7 +221,7 @@ class ConsumeCommand(CommandRow, ReceiverRow):
     count = 2000
 
     async def arguments(self, run):
-        return ["jobs"] if self.is_interrupted(run) else ["jobs", "--count", 10]
+        return ["jobs"] if self.is_interrupted(run) else ["jobs", "--limit", 10]
 
     async def is_busy(self, run):
         return bool(self.output.read_bytes())

@@ -13,6 +13,7 @@ from forebay.client.router import (
     QueueLimits,
     ThreadEndedError,
 )
+from forebay.protocols.router.endpoint.thread_state import FINISHING
 from forebay.runtime.ending import UNFINISHED, until
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
@@ -344,7 +345,7 @@ async def test_pending_event_is_work_that_the_end_waits_for(domain):
     await domain.thread("spare", spare)
     async with domain.connect("shop") as process:
         shop = await process.thread("shop", Inbox(), on_event=redirect)
-        shop.ending = True
+        shop.advance(FINISHING)
         shop.send("shop", "job")
         assert shop.has_work()
 

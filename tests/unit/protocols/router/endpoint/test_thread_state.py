@@ -184,7 +184,7 @@ async def test_send_only_thread_reports_its_queue_when_it_ends(domain):
 
 @each_state
 @scenario()
-async def test_state_does_not_go_back_and_the_former_flags_follow_it(domain, state):
+async def test_state_does_not_go_back_and_the_flags_follow_it(domain, state):
     subject = Subject()
     async with domain.connect("near", shutdown_timeout=0) as near:
         thread = await subject.start(near, "ordinary")
@@ -192,37 +192,11 @@ async def test_state_does_not_go_back_and_the_former_flags_follow_it(domain, sta
 
         for earlier in range(RUNNING, state):
             thread.advance(ThreadState(earlier))
-        thread.ending = False
 
         assert thread.state is state
         assert thread.draining == (state in (DRAINING, LEAVING))
         assert thread.ending == (state in (FINISHING, STOPPED, ENDED))
-        assert thread.stopped == (state in (STOPPED, ENDED))
-        assert thread.expects_successor == (state is LEAVING)
         assert thread.accepts_late(pb.Parcel()) == ("direct" in TAKEN[state])
-
-        thread.draining = False
-        assert thread.state is (RUNNING if state is DRAINING else state)
-
-
-@scenario()
-async def test_former_flags_pause_resume_and_end_the_intake(domain):
-    inbox = Inbox(stalled=True)
-    sender = await domain.thread("sender")
-    thread = await domain.thread("subject", inbox)
-
-    thread.draining = True
-    with pytest.raises(DroppedError):
-        await sender.send_confirmed("subject", "job")
-    thread.draining = False
-    queued = [sender.send_confirmed("subject", "job") for _ in range(3)]
-    await settle()
-    thread.ending = True
-    inbox.open.set()
-
-    await asyncio.gather(*queued)
-    with pytest.raises(DroppedError):
-        await sender.send_confirmed("subject", "job")
 
 
 @scenario()
