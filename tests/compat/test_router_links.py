@@ -8,14 +8,13 @@ from contextlib import AsyncExitStack
 import pytest
 import yaml
 
-from compat.released_code import extract, older_release
 from forebay.client.router import Process
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.settings import RouterSettings
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.processes import die_with_parent
-from support.common.releases import FIRST_RELEASE, LAST_RELEASE
+from support.common.releases import LAST_RELEASE
 from support.router.domains import BACKOFF, RETRY
 from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox
@@ -56,13 +55,12 @@ def manifests(port, ports):
     ]
 
 
-async def start_released(stack, release, directory, documents):
-    extract(release, directory, "services")
+async def start_released(stack, code, directory, documents):
     (directory / "all.yaml").write_text(yaml.safe_dump_all(documents))
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-c", "from forebay.cli.main import app; app()", "up", "-f", "all.yaml"),
         cwd=directory,
-        env=os.environ | {"PYTHONPATH": str(directory / "services")},
+        env=os.environ | {"PYTHONPATH": str(code / "services")},
         preexec_fn=die_with_parent,
     )
     stack.push_async_callback(process.wait)
@@ -86,18 +84,15 @@ async def attach(stack, address):
     return await process.thread("thread", inbox, on_event=inbox.on_event), inbox
 
 
-@pytest.mark.parametrize("release", [pytest.param(FIRST_RELEASE, marks=older_release), LAST_RELEASE])
-async def test_released_and_current_routers_exchange_messages_over_grpc_and_udp(tmp_path, release):
+async def test_released_and_current_routers_exchange_messages_over_grpc_and_udp(tmp_path, code_of):
     port, ports = free_port(), {domain: free_port() for domain in CASES}
     bodies = [bytes([number]) * size for number, size in enumerate([0, 10, 5000, 300_000, 10] * 2)]
     async with AsyncExitStack() as stack:
-        await start_released(stack, release, tmp_path, manifests(port, ports))
+        await start_released(stack, code_of(LAST_RELEASE), tmp_path, manifests(port, ports))
         routers = {domain: await start_current(stack, domain, ports[domain], port) for domain in CASES}
         await eventually(lambda: all("old" in router.switch.routes for router in routers.values()))
         old, old_inbox = await attach(stack, f"127.0.0.1:{port}")
         for domain, router in routers.items():
-            [neighbor] = router.node.neighbors
-            assert bool(neighbor.heartbeat) == (release != FIRST_RELEASE), "0.1.0 omits its heartbeat interval"
             new, new_inbox = await attach(stack, router.address)
             old_inbox.messages.clear()
             for body in bodies:

@@ -76,7 +76,7 @@ class Attachment:
         self.interval = self.terms.interval
         """The heartbeat interval that the client process is known to use.
 
-        A client of an older release keeps its first interval even if the router's setting changes.
+        After a change of the router's setting, this is the former interval until the client confirms the new one.
         """
         self.transport = ""
         """The kind of connection that the client process uses, or "" if the process runs inside the router."""
@@ -102,7 +102,7 @@ class Attachment:
         """
         self._registrations: list[pb.Registration] = []
         self._holds_broadcasts = switch.has_spill
-        self._awaits_stop = hello.confirms_stop
+        self._awaits_stop = True
         self._stop_due = False
         self._beat = False
         self._welcome_due = False
@@ -181,13 +181,9 @@ class Attachment:
         self.close()
 
     def request_stop(self) -> None:
-        """Ask the client process to stop sending, because the router is shutting down.
-
-        Nothing is sent to a client that does not support this request.
-        """
-        if self._awaits_stop:
-            self._stop_due = self._beat = True
-            self.outlet.wake()
+        """Ask the client process to stop sending, because the router is shutting down."""
+        self._stop_due = self._beat = True
+        self.outlet.wake()
 
     def _stopped(self, stopped: bool) -> None:
         self._awaits_stop = False

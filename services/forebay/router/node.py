@@ -3,6 +3,7 @@
 import asyncio
 import secrets
 from collections.abc import Sequence
+from functools import partial
 
 import structlog
 
@@ -100,7 +101,9 @@ class RouterNode:
             return True, ""
         if previous:
             await previous.closed.wait()
-        endpoint = UdpEndpoint(links.key, self._clock, self._accept)
+        endpoint = UdpEndpoint(
+            links.key, self._clock, self._accept, partial(self.switch.refusals.record, "LINK_DENIED")
+        )
         try:
             self.udp_port = await endpoint.open(links.udp_listen)
         except OSError as error:

@@ -5,6 +5,7 @@ Trackers are covered by `announcer/upstream/test_addresses.py`.
 
 import asyncio
 import socket
+from unittest.mock import Mock
 
 import pytest
 from cryptography import x509
@@ -132,7 +133,7 @@ async def test_grpc_channel_falls_back_to_the_second_address(host, fault):
 
 @each_fault
 async def test_udp_router_link_falls_back_to_the_second_address(fault):
-    caller, called = (UdpEndpoint(b"key", SystemClock(), lambda session: None) for _ in range(2))
+    caller, called = (UdpEndpoint(b"key", SystemClock(), Mock(), Mock()) for _ in range(2))
     await caller.open(f"{WORKING}:0")
     port = await called.open(f"{WORKING}:0")
     with broken_address(fault, port):

@@ -8,7 +8,6 @@ import pytest
 from forebay.client.router import DroppedError, Flag, NoReplyError, OutcomeUnknownError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.gateway import left_messages
-from support.router.released_senders import without_new_fields, without_probe_timeouts
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
@@ -618,22 +617,6 @@ async def test_short_request_of_another_sender_ends_the_wait_of_the_first(domain
 
 
 @scenario(routers=2)
-async def test_returned_request_of_an_earlier_release_ends_the_wait_of_the_first(domain, monkeypatch):
-    without_probe_timeouts(monkeypatch)
-    worker, shop = await begin(domain, "pool", QUICK | {"export": 7}, prefetch=8)
-    other = Shop(await domain.thread("other"), "pool")
-    await other.ask("lookup")
-    export = shop.send("export")
-    await start_stopping(domain)
-    patient = shop.ask("lookup", seconds=9)
-    await settle()
-
-    await asyncio.gather(other.ask("lookup", seconds=1), patient, export)
-
-    assert len(worker.handled) == 4
-
-
-@scenario(routers=2)
 async def test_request_cannot_overtake_messages_that_were_too_large_to_keep(domain, monkeypatch):
     monkeypatch.setattr(left_messages, "MAX_KEPT_BYTES", 2000)
     worker, shop = await begin(domain, "catalog", QUICK | {"export": 7}, prefetch=8)
@@ -671,24 +654,6 @@ async def test_batch_before_a_request_is_not_lost_behind_a_job_that_outlasts_the
     assert shop.thread.is_flushed()
     if is_confirmed:
         assert [type(each.exception()) for each in sent] == [OutcomeUnknownError] + [type(None)] * 19
-
-
-@scenario(routers=2)
-async def test_batch_of_an_earlier_release_is_left_whole_although_a_request_follows(domain, monkeypatch):
-    without_new_fields(monkeypatch)
-    worker, shop = await begin(domain, "catalog", QUICK, prefetch=8, is_sequential=True)
-    export = shop.send("export")
-    await start_stopping(domain)
-    bodies = [b"%d" % number for number in range(20)]
-    earlier = [shop.send("lookup", body) for body in bodies]
-    await settle()
-
-    with pytest.raises(NoReplyError):
-        await shop.ask("lookup", seconds=2)
-    await asyncio.gather(*earlier)
-
-    assert [message.body for message in worker.handled] == bodies
-    assert isinstance(export.exception(), OutcomeUnknownError)
 
 
 @scenario(routers=2)

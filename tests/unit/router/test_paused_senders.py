@@ -304,7 +304,7 @@ def test_sender_resumes_with_an_alarm_if_its_recipient_is_stuck(handler, limit):
 
 
 @pytest.mark.slow
-def test_sender_resumes_at_the_block_limit_if_its_recipient_ignores_probes_as_earlier_releases_do(monkeypatch):
+def test_sender_resumes_at_the_block_limit_if_its_probes_get_no_answer(monkeypatch):
     monkeypatch.setattr(WaitProbes, "received", lambda *_: None)
 
     async def scenario(network):

@@ -273,18 +273,6 @@ async def test_silent_process_delays_the_stop_by_one_second(domain):
     assert sum([response.stopping async for response in call.responses]) == 1
 
 
-@scenario(routers=2)
-async def test_process_of_an_earlier_release_is_not_asked_to_stop(domain):
-    router = domain.routers[0]
-    call = FakeCall(router, "Attach")
-    await call.write(pb.AttachRequest(hello=pb.Hello(process="old", incarnation=1)))
-    await settle()
-
-    assert await router.stop() < PROMPT
-
-    assert not any([response.stopping async for response in call.responses])
-
-
 @scenario()
 async def test_send_reports_the_index_of_each_failed_message(domain):
     async def check(thread, message):

@@ -5,7 +5,6 @@ import asyncio
 import pytest
 
 from forebay.client.router import Dropped, OutcomeUnknown, OutcomeUnknownError
-from support.router.released_senders import without_new_fields
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
@@ -132,13 +131,8 @@ async def test_long_job_that_comes_again_does_not_hold_up_later_messages(domain)
     assert numbers(worker.deliveries[delivered:]) == [0, 2, 4, 6, 8, 10]
 
 
-@pytest.mark.parametrize("is_sender_released", [False, True])
 @scenario(routers=2)
-async def test_job_that_the_subscriber_may_have_received_is_not_handed_out_again(
-    domain, is_sender_released, monkeypatch
-):
-    if is_sender_released:
-        without_new_fields(monkeypatch)
+async def test_job_that_the_subscriber_may_have_received_is_not_handed_out_again(domain):
     worker = await start_billing(domain, {"quick": 0}, groups=["pool"], prefetch=8)
     shop = await domain.thread("shop")
     jobs = [shop.send_confirmed("pool", "slow", balanced=True) for _ in range(3)]
@@ -151,24 +145,6 @@ async def test_job_that_the_subscriber_may_have_received_is_not_handed_out_again
     assert [type(each) for each in outcomes] == [OutcomeUnknownError] * 3
     assert worker.names == ["slow"] * 3 + ["quick"]
     assert now() - began < RECOVERY_SECONDS
-
-
-@scenario(routers=2)
-async def test_sender_of_an_earlier_release_gets_one_receipt_for_a_batch(domain, monkeypatch):
-    without_new_fields(monkeypatch)
-    seconds = {"quick": 0}
-    worker = await start_billing(domain, seconds)
-    shop = await Shop().start(domain)
-    shop.send("quick", "slow")
-    delivered = await crash(domain, worker)
-    seconds["slow"] = 0
-
-    await asyncio.sleep(RECOVERY_SECONDS)
-
-    assert [(int(each.message.body), each.redelivered) for each in worker.deliveries[delivered:]] == [
-        (0, True),
-        (1, True),
-    ]
 
 
 async def send_into_a_crash(domain, send):

@@ -58,7 +58,7 @@ class LeftMessages:
         """
         left = self._streams.setdefault(stream_of(message), _Left(message.sequence))
         left.first = min(left.first, message.sequence)
-        # The stream can end in the middle of a parcel that was taken back. An older sender would lose the rest.
+        # The stream can end in the middle of a parcel that was taken back. Its rest must not be lost then.
         is_divisible = self._settlements.is_divisible(message)
         settle = self._settlements.open.pop(message, None)
         size = len(message.body) + MESSAGE_OVERHEAD

@@ -1,7 +1,6 @@
 """What happens to processes during a cut is known on the other side afterwards."""
 
 from itertools import permutations
-from unittest.mock import Mock
 
 import pytest
 
@@ -128,20 +127,6 @@ def test_domain_that_is_linked_after_a_crash_gets_no_late_notice():
     mesh.wait(1.0)
     mesh.connect((1, 2), (0, 1))
     assert watcher.crashes == []
-
-
-def test_router_of_an_earlier_release_gets_no_late_notices(monkeypatch):
-    mesh = Mesh("xyy", (0, 1), (1, 2))
-    watcher = FakeProcess(mesh.nodes[2], "watcher")
-    mesh.cut(DOWN, (0, 1), (1, 2))
-    earlier_hello = pb.LinkHello(router="r2", domain="y", incarnation=mesh.nodes[2].neighbors.incarnation)
-    monkeypatch.setattr(mesh.nodes[2].neighbors, "hello", lambda *_: earlier_hello)
-    FakeProcess(mesh.nodes[0], "beyond").crash()
-    FakeProcess(mesh.nodes[1], "nearby").crash()
-    mesh.connect((1, 2), (0, 1))
-    FakeProcess(mesh.nodes[1], "afterwards").crash()
-    mesh.settle()
-    assert watcher.crashes == ["afterwards"]
 
 
 @pytest.mark.parametrize("is_cut_again", [False, True])
@@ -404,37 +389,6 @@ def test_alarm_can_be_raised_after_a_failover_to_a_router_whose_clock_is_behind(
     mesh.wait(1.0)
     process.attach(mesh.nodes[1])
     process.set_alarm("water", True)
-    mesh.settle()
-    assert mesh.alarms == [[("water", "p@x")]] * 2
-
-
-@pytest.mark.parametrize("skew", [-5.0, 0.0])
-def test_earlier_release_can_clear_an_alarm_that_was_repeated(skew):
-    mesh = Mesh("x")
-    [node] = mesh.nodes
-    process = FakeProcess(node, "p")
-    process.set_alarm("water", True)
-    cleared = pb.Alarm()
-    cleared.CopyFrom(node.switch.alarms.raised()[0])
-    cleared.on = False
-    mesh.wait(1.0)
-    process.set_alarm("water", True)
-    mesh.wait(1.0)
-    cleared.time.FromMilliseconds(int((node.clock.wall() + skew) * 1000))
-    assert node.switch.alarms.merge(cleared) is None
-    assert mesh.alarms == [[]]
-
-
-def test_alarm_that_an_earlier_release_clears_and_raises_again_stays():
-    mesh = Mesh("xx", PAIR)
-    FakeProcess(mesh.nodes[0], "p").set_alarm("water", True)
-    mesh.settle()
-    cleared = pb.Alarm()
-    cleared.CopyFrom(mesh.nodes[0].switch.alarms.raised()[0])
-    cleared.on = False
-    raised = pb.Alarm(name="water", origin="p@x", on=True)
-    for node in mesh.nodes:
-        node.neighbors.learn_alarms(Mock(name="fake replica of 0.7.0"), [cleared, raised])
     mesh.settle()
     assert mesh.alarms == [[("water", "p@x")]] * 2
 

@@ -169,16 +169,6 @@ def test_stall_without_a_revision_is_cleared_by_any_router():
     assert domain.stalled == set()
 
 
-def test_changes_from_an_earlier_release_apply():
-    [board] = Domain(1).boards
-    board.raise_("water", "b@x", pb.SEVERITY_WARNING, "low")
-    assert board.merge(pb.Alarm(name="water", origin="b@x", revision=board.raised()[0].revision)) is None
-    assert board.raised() == []
-    for is_on in (True, False, True):
-        assert board.merge(pb.Alarm(name="water", origin="b@x", on=is_on)) is None
-        assert len(board.raised()) == is_on
-
-
 def test_only_the_latest_cleared_alarms_are_remembered(monkeypatch):
     monkeypatch.setattr(alarm_board, "MAX_ALARMS", 2)
     [board] = Domain(1).boards

@@ -131,25 +131,6 @@ def test_messages_signals_and_crashes_go_over_a_link(make_router):
     assert len(signals) == len(obituaries) == 1
 
 
-def test_lost_link_frames_are_retransmitted_and_delivered_once(make_router):
-    one, two = make_router("r1", "x"), make_router("r1", "y")
-    there = attach(two.switch, "b")
-    link = Link(one, two)
-    link.pump()
-    link.here.window.reliable = False
-    lost = iter([True, False, True, True, False, False, True])
-    received = []
-    for first in range(1, 20):
-        one.switch.parcels([parcel("b@y", first=first)], None)
-        link.pump(lose=lambda request: request.number and next(lost, False))
-        one.clock.advance(1.0)
-        one.neighbors.tick()
-    link.pump()
-    while batch := there.take():
-        received += [each.first for each in batch.parcels]
-    assert received == list(range(1, 20))
-
-
 def test_queued_parcels_are_rerouted_when_their_link_times_out(make_router):
     one, two, three = make_router("r", "x"), make_router("r", "y"), make_router("r", "z")
     there = attach(three.switch, "b")

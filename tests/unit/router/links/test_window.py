@@ -10,11 +10,10 @@ from forebay.router.links.window import (
     RetrySettings,
     SendWindow,
 )
-from forebay.runtime.grpc.server import MESSAGE_LIMIT
 
 
-def make_window(epoch=7, fragments=True):
-    return SendWindow(RetrySettings(attempts=3, interval=1.0), epoch, fragments=fragments)
+def make_window(epoch=7):
+    return SendWindow(RetrySettings(attempts=3, interval=1.0), epoch)
 
 
 @pytest.fixture
@@ -56,24 +55,12 @@ def test_an_acknowledgement_for_an_earlier_window_releases_nothing(earlier, late
     assert window.acknowledge(stale, 0.1) == []
 
 
-def test_a_reliable_stream_gets_no_retransmissions(window):
-    send(window, "a")
-    assert not window.retransmit_overdue(100.0)
-    assert window.stalled_for(100.0) == 100.0
-
-
-def test_over_an_unreliable_stream_the_timeout_runs_from_the_last_progress(window):
-    window.reliable = False
+def test_a_stall_is_measured_from_the_last_progress(window):
     send(window, "ab")
-    window.acknowledge(1, 0.25)
-    assert not window.retransmit_overdue(1.2)
-    for now in (1.25, 2.25, 3.25):
-        assert not window.exhausted
-        assert window.retransmit_overdue(now)
-        assert [frame.number for frame in take_all(window, now)] == [2]
-    assert window.exhausted
-    window.acknowledge(2, 3.5)
-    assert not window.exhausted
+    assert window.stalled_for(100.0) == 100.0
+    window.acknowledge(1, 100.0)
+    assert window.stalled_for(101.0) == 1.0
+    assert take_all(window, 101.0) == []
 
 
 def test_the_number_of_frames_in_flight_is_limited(window):
@@ -97,15 +84,6 @@ def test_abandon_separates_fully_sent_from_incompletely_sent_contents(window):
     send(window, "a")
     send(window, "bc", size=200_000)
     assert list(map(senders, window.abandon())) == [["a"], ["b", "c"]]
-
-
-def test_maximum_size_parcel_gets_its_own_frame_without_fragmentation():
-    window, request = make_window(fragments=False), contents("a", MESSAGE_LIMIT - 8192)
-    request.freight.receipts.add(extra="x" * 10_000)
-    window.put(request, request.ByteSize())
-    receipts, parcels = take_all(window)
-    assert (len(receipts.freight.receipts), len(parcels.freight.parcels)) == (1, 1)
-    assert parcels.ByteSize() < MESSAGE_LIMIT
 
 
 @pytest.mark.parametrize(

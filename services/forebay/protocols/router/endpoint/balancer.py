@@ -114,8 +114,6 @@ class _Member:
     reported: float = 0.0
     """Approximate time at which the member last reported its load."""
     prefetch: int = DEFAULT_PREFETCH
-    can_decline: bool = False
-    """Whether the member can decline a message. A member of an earlier release cannot."""
     allowance: int = 1
     """The maximum number of this sender's messages that the group member may currently have unhandled.
 
@@ -288,7 +286,7 @@ class Balancer:
         if (member := self._members.get(address)) is None:
             outbox = self._pool.open_outbox(address, split(self.recipient)[0])
             member = self._members[address] = _Member(outbox, random.random())  # noqa: S311 only spreads senders
-        member.active, member.can_decline = True, bool(answer.prefetch)
+        member.active = True
         member.prefetch = answer.prefetch or DEFAULT_PREFETCH
         member.outbox.member = answer.member
         if answer.concurrent:
@@ -378,7 +376,7 @@ class Balancer:
             _, job = backlog.popitem(last=False)
             self.nbytes -= job.size
             outbox, flags = member.outbox, job.flags | CONFIRM
-            is_idle = member.can_decline and not (member.unhandled or member.others)
+            is_idle = not (member.unhandled or member.others)
             # A sole member would only get the message back, behind later ones.
             has_choice = self._gathering or len(self._members) > 1
             if is_idle and has_choice and job.declines < MAX_DECLINES and job.size <= MAX_DECLINABLE_BYTES:

@@ -17,7 +17,16 @@ from forebay.protocols.router.endpoint.thread_state import FINISHING, RUNNING, A
 from forebay.protocols.router.endpoint.upstream import NO_UPSTREAM, Upstream
 from forebay.protocols.router.endpoint.wait_probes import ProbeHost, WaitProbes
 from forebay.protocols.router.events import Crashed, Failure
-from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, REQUEST, RETRANSMITTED, URGENT
+from forebay.protocols.router.flags import (
+    CONFIRM,
+    MAY_DECLINE,
+    MULTICAST,
+    REPLY,
+    REQUEST,
+    RETRANSMITTED,
+    SENT_ONCE,
+    URGENT,
+)
 from forebay.protocols.router.groups import GroupFilters
 from forebay.protocols.router.message import Message, decode
 from forebay.protocols.router.outbox import Outbox
@@ -172,7 +181,8 @@ class InboundDispatcher:
     def _take(self, parcel: pb.Parcel, messages: list[Message], thread: Thread) -> None:
         flags, settlements = parcel.flags, thread.settlements
         if (flags & CONFIRM or settlements.manual) and not flags & REPLY:
-            settlements.track(parcel, messages, reports_parts=self.subscription is not None and parcel.partial_receipts)
+            reports_parts = self.subscription is not None and parcel.count > 1 and not flags & SENT_ONCE
+            settlements.track(parcel, messages, reports_parts=reports_parts)
         if thread.state is FINISHING:
             thread.note_upstream(messages, self._upstream_of(parcel, thread))
         if thread.deliver(messages, parcel.sender, flags, len(parcel.messages)):
@@ -443,9 +453,6 @@ class InboundDispatcher:
             thread.drop_receipt(outbox, chunks, receipt, failure_of(receipt).notice)
         elif outbox.confirmations:
             outbox.confirmations.received(first, end)
-            if not receipt.flags & CONFIRM:
-                extra = "the recipient has the message, but its client library is too old to confirm handling it"
-                thread.report_unconfirmed(outbox, range(first, end), extra)
         thread.gate.received(outbox)
 
     def _obituary(self, obituary: pb.Obituary) -> None:

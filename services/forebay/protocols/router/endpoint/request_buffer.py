@@ -227,7 +227,7 @@ class RequestBuffer:
             run.count += count
         else:
             run = self._runs[incarnation] = receipt_for(parcel, pb.OUTCOME_RECEIVED)
-            run.flags = flags
+            run.flags = flags  # Without CONFIRM, a sender of 0.11.0 does not wait for the handler.
             self._receipts.append(run)
             self.wake_later()
         if self._received > MAX_UNACKNOWLEDGED or prompt:

@@ -47,7 +47,7 @@ class _OpenParcel:
     failures: list[tuple[Message, Failure]] = field(default_factory=list)
     """The failed messages of this batch, with their failures, that the sender has not been told about.
 
-    If the sender does not support acknowledgements for part of a batch, they are reported when the whole batch is done.
+    Without `reports_parts`, they are reported when the whole batch is done.
     """
 
 
@@ -69,7 +69,7 @@ class Settlements:
     def track(self, parcel: pb.Parcel, messages: list[Message], *, reports_parts: bool = False) -> None:
         """Record that the messages of a received batch must still be acknowledged or rejected.
 
-        With `reports_parts`, the sender receives the outcome of each message separately. The sender must support that.
+        With `reports_parts`, the sender receives the outcome of each message separately.
         """
         envelope = pb.Parcel(
             sender=parcel.sender,
@@ -167,7 +167,7 @@ class Settlements:
         return opened is not None and (opened.reports_parts or opened.envelope.count == 1)
 
     def divide(self, message: Message) -> None:
-        """Acknowledge the messages in `message`'s batch independently from now on, if the sender supports it.
+        """Acknowledge the messages in `message`'s batch independently from now on, if it is divisible.
 
         The sender then keeps each message, and can retransmit it, until that message is acknowledged.
         """
