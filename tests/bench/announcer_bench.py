@@ -9,7 +9,7 @@ uses its own CPU, so two must be idle. SCALE=10 measures memory with a million p
 The HTTP requests imitate six BitTorrent programs. In the rows `announcer` and `http-swarm`, they offer keep-alive,
 which opentracker does not support. In `http-close`, each asks to close its connection, as most BitTorrent clients do.
 In `growth` and `forwarding`, the rival is the announcer itself, with a smaller swarm or without forwarders. In `grpc`,
-which sends batches of 100 announces, it is release 0.7.0.
+which sends batches of 100 announces, it is the last release.
 """
 
 import argparse
@@ -29,6 +29,7 @@ from forebay.announcer.wire.bencode import decode
 from support.announcer.client_programs import PROGRAMS
 from support.common.direct import urlopen
 from support.common.environment import SCALE
+from support.common.releases import LAST_RELEASE
 
 SIDES: dict[str, Side] = {
     "announcer": tracker_servers.ours,
@@ -40,8 +41,7 @@ BATCHED = ClientPopulation(200, 50)
 MAX_GRPC_SECONDS = 2.0
 STORED = ClientPopulation(10_000 * SCALE, 10)
 PAGE = 1000
-RELEASE = "0.7.0"
-GRPC_CPU_GOAL = 0.6
+GRPC_CPU_GOAL = 1.0
 MAX_MEMORY = 600
 """Memory limit for a million peers, in MiB."""
 HTTP_GOALS = {"opentracker": 3, "npm": 2}
@@ -156,14 +156,14 @@ class Bench:
         costs, contenders = Costs(), {}
         seconds = min(self.seconds, MAX_GRPC_SECONDS)
         async with AsyncExitStack() as stack:
-            for name, release in {"announcer": "", "release 0.7.0": RELEASE}.items():
+            for name, release in {"announcer": "", "last release": LAST_RELEASE}.items():
                 server = await stack.enter_async_context(tracker_servers.run_announcer(release))
                 client = await stack.enter_async_context(server.client())
                 batches = await announce_batches.register(client, BATCHED)
                 measure = functools.partial(announce_batches.rate, client, batches, seconds)
                 contenders[name] = functools.partial(costs.counted, name, server.pid, measure, seconds)
             rates = await in_turns(contenders, self.rounds)
-        ratio = costs.median("announcer") / costs.median("release 0.7.0")
+        ratio = costs.median("announcer") / costs.median("last release")
         print(f"{costs.line('grpc', rates, *contenders)} cpu-ratio={ratio:.2f} goal={GRPC_CPU_GOAL}", flush=True)
 
     async def growth(self) -> None:

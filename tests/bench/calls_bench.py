@@ -1,4 +1,4 @@
-"""Compare the CPU time of ordinary calls of the Python clients with that of release 0.9.0.
+"""Compare the CPU time of ordinary calls of the Python clients with that of the last release.
 
     cd tests && ../.venv/bin/python -m bench.calls_bench [--rounds N] [--seconds N] [--rows NAME...]
 
@@ -7,8 +7,8 @@
     deliver-50    The same from 50 tasks.
     publish-1     Its `publish` from one task.
     publish-50    The same from 50 tasks.
-    offer-50      One article for each `offer`, from 50 tasks. Release 0.9.0 iterates over the verdicts.
-    router-drain  A Router thread's `send`, each followed by `drain`. Release 0.9.0 drains once for 256 messages.
+    offer-50      One article for each `offer`, from 50 tasks.
+    router-drain  A Router thread's `send`, each followed by `drain`.
     router-grpc   The same over gRPC instead of the Unix socket.
 
 Each call has one message of about 100 bytes, and settings are the defaults. The CPU time is that of the sender and the
@@ -32,8 +32,10 @@ from compat.released_code import extract
 from forebay.testing import TemporaryServices
 from forebay.testing.manifests import resource
 from support.common.environment import CHECKOUT
+from support.common.releases import LAST_RELEASE
 
-RELEASE = "0.9.0"
+TARGET = 0.9
+"""The least ratio of the release's CPU time to ours."""
 LOAD = Path(__file__).with_name("calls_load.py")
 MANIFESTS = {
     "store": [resource("Store", "bench", {}), resource("StoreQueue", "jobs", {"storeRef": {"name": "bench"}})],
@@ -46,21 +48,18 @@ MANIFESTS = {
 class Row(NamedTuple):
     service: str
     tasks: int
-    target: float
-    """The least ratio of the release's CPU time to ours."""
     options: tuple[str, ...] = ()
-    released_options: tuple[str, ...] = ()
 
 
 ROWS = {
-    "store-50": Row("store", 50, 0.9),
-    "deliver-1": Row("conduit", 1, 2.5, ("deliver",)),
-    "deliver-50": Row("conduit", 50, 12, ("deliver",)),
-    "publish-1": Row("conduit", 1, 0.9, ("publish",)),
-    "publish-50": Row("conduit", 50, 10, ("publish",)),
-    "offer-50": Row("outfeed", 50, 5),
-    "router-drain": Row("router", 1, 0.5, ("each", "socket"), ("last", "socket")),
-    "router-grpc": Row("router", 1, 0.5, ("each", "grpc"), ("last", "grpc")),
+    "store-50": Row("store", 50),
+    "deliver-1": Row("conduit", 1, ("deliver",)),
+    "deliver-50": Row("conduit", 50, ("deliver",)),
+    "publish-1": Row("conduit", 1, ("publish",)),
+    "publish-50": Row("conduit", 50, ("publish",)),
+    "offer-50": Row("outfeed", 50),
+    "router-drain": Row("router", 1, ("socket",)),
+    "router-grpc": Row("router", 1, ("grpc",)),
 }
 
 
@@ -86,7 +85,7 @@ def absent_peer(unused: socket.socket) -> dict:
     return resource("Peerfeed", "away", {"outfeedRef": {"name": "bench"}, "hosts": [host], "port": port})
 
 
-async def measure(row: Row, options: tuple[str, ...], code: Path, seconds: float) -> float:
+async def measure(row: Row, code: Path, seconds: float) -> float:
     """Return the microseconds of CPU time for each message."""
     manifests = MANIFESTS[row.service]
     async with AsyncExitStack() as stack:
@@ -96,8 +95,10 @@ async def measure(row: Row, options: tuple[str, ...], code: Path, seconds: float
         services = await stack.enter_async_context(TemporaryServices(*manifests))
         address = services.address_of(manifests[0]["kind"])
         if row.service in ("conduit", "router"):
-            await stack.enter_async_context(run_load("receive", row.service, address, *options[1:]))
-        sender = await stack.enter_async_context(run_load("send", row.service, address, row.tasks, seconds, *options))
+            await stack.enter_async_context(run_load("receive", row.service, address, *row.options))
+        sender = await stack.enter_async_context(
+            run_load("send", row.service, address, row.tasks, seconds, *row.options)
+        )
         before = cost(services._process.pid)
         output, _ = await sender.communicate(b"start\n")
         used = cost(services._process.pid) - before
@@ -108,12 +109,12 @@ async def measure(row: Row, options: tuple[str, ...], code: Path, seconds: float
 async def compare(name: str, released: Path, rounds: int, seconds: float) -> None:
     row, ours, theirs = ROWS[name], [], []
     for _ in range(rounds):
-        ours.append(await measure(row, row.options, CHECKOUT / "services", seconds))
-        theirs.append(await measure(row, row.released_options or row.options, released, seconds))
+        ours.append(await measure(row, CHECKOUT / "services", seconds))
+        theirs.append(await measure(row, released, seconds))
     ratio = median(theirs) / median(ours)
-    verdict = "met" if ratio >= row.target else "MISSED"
+    verdict = "met" if ratio >= TARGET else "MISSED"
     costs = f"ours={median(ours):.1f}µs released={median(theirs):.1f}µs"
-    print(f"{name} {costs} ratio={ratio:.2f} target={row.target:g} {verdict}", flush=True)
+    print(f"{name} {costs} ratio={ratio:.2f} target={TARGET:g} {verdict}", flush=True)
 
 
 async def main() -> None:
@@ -123,7 +124,7 @@ async def main() -> None:
     parser.add_argument("--rows", nargs="+", default=list(ROWS), choices=ROWS)
     options = parser.parse_args()
     with scratch_directory() as directory, patch("tempfile.tempdir", str(directory)):
-        released = extract(RELEASE, directory / "release", "services") / "services"
+        released = extract(LAST_RELEASE, directory / "release", "services") / "services"
         for name in options.rows:
             await compare(name, released, options.rounds, options.seconds)
 

@@ -8,7 +8,7 @@ import time
 from contextlib import asynccontextmanager
 from itertools import count
 
-from forebay.client import OfferStream, Outcome, OutfeedClient, Store
+from forebay.client import Outcome, OutfeedClient, Store
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import Process, ProcessSettings
 
@@ -43,7 +43,7 @@ async def outfeed(address):
 
     async def offer():
         offered = client.offer([ARTICLE.format(date=date, name=f"{os.getpid()}.{next(numbers)}").encode()])
-        [verdict] = await offered if hasattr(OfferStream, "__await__") else [each async for each in offered]
+        [verdict] = await offered
         assert verdict.outcome == Outcome.OUTCOME_ACCEPTED, verdict
 
     async with OutfeedClient.connect(address) as client:
@@ -51,22 +51,17 @@ async def outfeed(address):
 
 
 @asynccontextmanager
-async def router(address, drain, transport):
-    """One call sends a batch, with `drain` after each message or only after the last."""
+async def router(address, transport):
+    """One call sends a batch, with `drain` after each message."""
 
-    async def each():
+    async def send_batch():
         for _ in range(ROUTER_BATCH):
             sender.send("receiver", "m", BODY)
             await sender.drain()
 
-    async def last():
-        for _ in range(ROUTER_BATCH):
-            sender.send("receiver", "m", BODY)
-        await sender.drain()
-
     async with connect(address, "sender", transport) as process:
         sender = await process.thread(f"sender-{os.getpid()}")
-        yield {"each": each, "last": last}[drain]
+        yield send_batch
         await process.flush()
 
 

@@ -1,4 +1,4 @@
-"""CPU time of a client command, from start to exit, against release 0.1.0.
+"""CPU time of a client command, from start to exit, against the last release.
 
 The results are in milliseconds, so a ratio below 1 is better. Both versions use the same interpreter and libraries,
 have their byte code cached, and call the same services.
@@ -14,21 +14,10 @@ from functools import partial
 from pathlib import Path
 
 from bench.common import in_turns, ratio_line, scratch_directory
+from compat.released_code import extract
 from support.common.client_commands import COMMANDS, client_commands
 from support.common.environment import CHECKOUT, FOREBAY
-from support.common.releases import COMMITS
-
-RELEASED = "0.1.0"
-ROWS = [name for name in COMMANDS if name != "shovel"]
-"""The release has no Shovel."""
-
-
-def unpack_release(directory: Path) -> Path:
-    archive = subprocess.run(
-        ["git", "archive", COMMITS[RELEASED], "services"], cwd=CHECKOUT, capture_output=True, check=True
-    )
-    subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
-    return directory / "services"
+from support.common.releases import LAST_RELEASE
 
 
 def children_cpu() -> float:
@@ -46,11 +35,11 @@ async def cpu_milliseconds(sources: Path, arguments: list[str]) -> float:
 
 async def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
+    parser.add_argument("--rows", nargs="+", choices=COMMANDS, default=list(COMMANDS))
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     with scratch_directory() as directory:
-        sources = {"ours": CHECKOUT / "services", "rival": unpack_release(directory)}
+        sources = {"ours": CHECKOUT / "services", "rival": extract(LAST_RELEASE, directory, "services") / "services"}
         async with client_commands(directory) as commands:
             for row in options.rows:
                 sides = {side: partial(cpu_milliseconds, path, commands[row]) for side, path in sources.items()}

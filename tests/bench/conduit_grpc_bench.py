@@ -1,9 +1,9 @@
-"""Compare a ConduitNode's gRPC interface with that of release 0.7.0.
+"""Compare a ConduitNode's gRPC interface with that of the last release.
 
     cd tests && ../.venv/bin/python -m bench.conduit_grpc_bench [--rounds N] [--seconds N] [--rows NAME...]
 
     pipelined        One sample for each `send`, without waiting for outcomes, and one subscriber.
-    merged           The same with `merge=True`, which release 0.7.0 does not have.
+    merged           The same with `merge=True`.
     two-subscribers  Batches of 100 samples, and two subscribers.
     two-holding      The same with `slow=SLOW_HOLD`.
 
@@ -27,9 +27,9 @@ from unittest.mock import patch
 from bench.common import cost, in_turns, ratio_line, scratch_directory
 from compat.released_code import extract
 from support.common.environment import CHECKOUT
+from support.common.releases import LAST_RELEASE
 from support.conduit.server import ConduitProcess
 
-RELEASE = "0.7.0"
 LOAD = Path(__file__).with_name("conduit_grpc_load.py")
 
 
@@ -109,11 +109,12 @@ async def main() -> None:
     parser.add_argument("--rows", nargs="+", default=list(ROWS), choices=ROWS)
     options = parser.parse_args()
     with scratch_directory() as directory:
-        current, released = CHECKOUT / "services", extract(RELEASE, directory / "release", "services") / "services"
+        current = CHECKOUT / "services"
+        released = extract(LAST_RELEASE, directory / "release", "services") / "services"
         async with run_node(directory / "ours", current) as ours, run_node(directory / "rival", released) as rival:
             for name in options.rows:
                 print(f"{name}, load average {os.getloadavg()[0]:.1f}", flush=True)
-                sides = {"ConduitNode": Side(ours, current), "release 0.7.0": Side(rival, released)}
+                sides = {"ConduitNode": Side(ours, current), "last release": Side(rival, released)}
                 await compare(name, sides, options.rounds, options.seconds)
 
 

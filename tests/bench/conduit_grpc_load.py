@@ -1,10 +1,9 @@
-"""The client of conduit_grpc_bench, for any release since 0.7.0.
+"""The client of conduit_grpc_bench, which also runs with the last release.
 
 Arguments: ADDRESS BATCH SUBSCRIBERS SECONDS [merge] [hold]
 """
 
 import asyncio
-import inspect
 import json
 import sys
 import time
@@ -48,8 +47,7 @@ async def main(address: str, batch: int, subscribers: int, seconds: float, optio
     async with ConduitClient.connect(address) as client, client.attach("bench") as attachment:
         slow = pb.SLOW_HOLD if "hold" in options else None
         subscriptions = [await attachment.subscribe(URI, slow=slow) for _ in range(subscribers)]
-        merges = "merge" in options and "merge" in inspect.signature(attachment.publisher).parameters
-        publisher = await (attachment.publisher(URI, merge=True) if merges else attachment.publisher(URI))
+        publisher = await attachment.publisher(URI, merge="merge" in options)
         await publisher.publish([])
         started, cpu = time.monotonic(), time.process_time()
         sent, *received = await asyncio.gather(publish(publisher, batch, seconds), *map(receive, subscriptions))

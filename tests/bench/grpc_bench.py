@@ -4,7 +4,7 @@
 
 `tests/bench/install.sh store` builds the Go programs. These rows print the Store's CPU time per message:
 
-    send              50 Go callers of `Send`, and nothing consumes. The rival is release 0.5.0.
+    send              50 Go callers of `Send`, and nothing consumes. The rival is the last release.
     send-workers      The same with 10 workers, as in the row `grpc-calls` of store_bench.
     mirror            Python clients that start at a mirror, against ones at the primary. All three pods count.
     virtual-host      Python clients that choose a virtual host, against ones that do not.
@@ -36,9 +36,9 @@ from bench.programs import REPORT_TIMEOUT, executable
 from bench.store_brokers import check_in_sync, run_mirrored_store
 from compat.released_code import extract
 from forebay.client import Store
+from support.common.releases import LAST_RELEASE
 from support.store.server import StoreServer, run_store
 
-RELEASE = "0.5.0"
 QUEUE, HOST = "jobs", "team"
 MESSAGES_PER_SECOND = 20_000
 """Python clients move this many messages for each of `--seconds`."""
@@ -72,7 +72,7 @@ class Bench:
             return result.cpu
 
         async with self._store() as current, self._released_store() as released:
-            await self._compare(name, {"Store": partial(cpu, current), "release 0.5.0": partial(cpu, released)})
+            await self._compare(name, {"Store": partial(cpu, current), "last release": partial(cpu, released)})
 
     async def mirror(self) -> None:
         async with run_mirrored_store(self.directory, 1) as pods:
@@ -124,7 +124,7 @@ class Bench:
 
     @asynccontextmanager
     async def _released_store(self) -> AsyncIterator[StoreServer]:
-        code = extract(RELEASE, self.directory / "release", "services")
+        code = extract(LAST_RELEASE, self.directory / "release", "services")
         with patch.dict(os.environ, PYTHONPATH=str(code / "services")):
             async with self._store() as server:
                 yield server

@@ -1,4 +1,4 @@
-"""Outfeed against its releases, INN and a bare loop of `sendall`, in alternating rounds.
+"""Outfeed against its last release, INN and a bare loop of `sendall`, in alternating rounds.
 
     cd tests && ../.venv/bin/python -m bench.outfeed_bench [--rows NAME...] [--articles N] [--rounds N]
 
@@ -7,13 +7,13 @@
     relay-20     varied articles from innfeed, with its default window of 20
     relay-check  the same with a CHECK before each article
     relay-far    as relay-20, with a round trip of 20 ms between innfeed and the server
-    relay-cloud  as relay-20, with syncs of 2 ms; `cloud-release` compares that with release 0.8.0
+    relay-cloud  as relay-20, with syncs of 2 ms
     relay-large  binaries of 750 KB, with a window of 20
     peers-20     varied articles to 20 peers
     many         uniform articles to 50 peers
-    grpc         client library, durable intake and sending to one peer, with varied articles, against release 0.7.0
+    grpc         client library, durable intake and sending to one peer, with varied articles, against the last release
     grpc-large   the same with binaries of 750 KB
-    outfeed      the same with uniform articles, against release 0.1.0
+    outfeed      the same with uniform articles
     backlog      sending a backlog, against innfeed with a batch file; `innd-1` and `innd-2` send it to a real innd
     queue        sending the memory queue, without Redis, against the same
     large        sending a backlog of 750 KB articles, against `sendall`
@@ -34,8 +34,6 @@ import functools
 import os
 import statistics
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import ExitStack
-from pathlib import Path
 
 from bench.article_load import CORPORA, LARGE, SMALL
 from bench.common import MIB, in_turns, ratio_line, scratch_directory
@@ -56,14 +54,12 @@ from bench.outfeed_rates import CpuUsage, backlog_memory, drain_rate, offer_rate
 from bench.receivers import MakeReceiver, discarding, innd
 from bench.rivals import innfeed_rate, innfeed_spool, sendall_rate
 from support.common.environment import SCALE
+from support.common.releases import LAST_RELEASE
 from support.outfeed import corpus
 from support.outfeed.articles import Article
 
 MANY_PEERS = 50
 LARGE_WINDOW = 20
-FIRST_RELEASE = "0.1.0"
-RELEASE = "0.7.0"
-TWO_SYNCS_RELEASE = "0.8.0"
 ALWAYS_CHECK = "no-check-high: 100.0 no-check-low: 100.0"
 """By default, innfeed omits CHECK while nearly all articles are accepted."""
 ROUND_TRIP_SECONDS = 0.02
@@ -102,17 +98,12 @@ class Bench:
             "relay-20": functools.partial(self.from_innfeed, "relay-20", articles // 6, 0.55),
             "relay-check": functools.partial(self.from_innfeed, "relay-check", articles // 6, 0.7, ALWAYS_CHECK),
             "relay-far": functools.partial(self.from_distant_innfeed, articles // 20),
-            "relay-cloud": functools.partial(self.on_cloud_disk, "relay-cloud", articles // 6),
-            "cloud-release": functools.partial(
-                self.on_cloud_disk, "cloud-release", articles // 6, TWO_SYNCS_RELEASE, 2.0
-            ),
+            "relay-cloud": functools.partial(self.on_cloud_disk, articles // 6),
             "relay-large": functools.partial(self.against_inn, "relay-large", "large", large // 2),
             "peers-20": functools.partial(self.against_inn, "peers-20", "varied", articles // 10, 20),
-            "grpc": functools.partial(self.against_release, "grpc", RELEASE, "varied", articles // 3),
-            "grpc-large": functools.partial(
-                self.against_release, "grpc-large", RELEASE, "large", large // 2, cpu_goal=0.7
-            ),
-            "outfeed": functools.partial(self.against_release, "outfeed", FIRST_RELEASE, "uniform", articles, goal=2.5),
+            "grpc": functools.partial(self.against_release, "grpc", "varied", articles // 3),
+            "grpc-large": functools.partial(self.against_release, "grpc-large", "large", large // 2),
+            "outfeed": functools.partial(self.against_release, "outfeed", "uniform", articles),
         }
 
     @functools.cached_property
@@ -147,14 +138,12 @@ class Bench:
                 innfeed=functools.partial(innfeed_rate, sender, receiver, connections),
             )
 
-    async def against_release(
-        self, name: str, version: str, kind: str, count: int, goal: float | None = None, cpu_goal: float | None = None
-    ) -> None:
+    async def against_release(self, name: str, kind: str, count: int) -> None:
         """Measure the whole path, from the client library to a peer."""
-        with released_sources(version) as released:
-            sources = {"outfeed": CURRENT_SOURCES, version: released}
+        with released_sources(LAST_RELEASE) as released:
+            sources = {"outfeed": CURRENT_SOURCES, LAST_RELEASE: released}
             contenders = {each: functools.partial(client_rate, path, kind, count) for each, path in sources.items()}
-            await self.compare(name, goal, cpu_goal, **contenders)
+            await self.compare(name, None, None, **contenders)
 
     async def against_inn(self, name: str, kind: str, count: int, peers: int = 1, goal: float | None = None) -> None:
         """Measure the whole path, from an NNTP sender to the peers."""
@@ -176,23 +165,15 @@ class Bench:
             send = functools.partial(send_from_afar, nearby, ROUND_TRIP_SECONDS)
             await self.compare("relay-far", None, None, **relays(send, count, 1))
 
-    async def on_cloud_disk(self, name: str, count: int, version: str = "", goal: float | None = None) -> None:
-        """Measure the relay with slow syncs, against a release or else against INN, which does not sync."""
-        with ExitStack() as stack:
-            sender = stack.enter_context(innfeed_spool(CORPORA["varied"](count)))
-            disk = CloudDisk(stack.enter_context(scratch_directory()))
+    async def on_cloud_disk(self, count: int) -> None:
+        """Measure the relay with slow syncs, against INN, which does not sync."""
+        with innfeed_spool(CORPORA["varied"](count)) as sender, scratch_directory() as directory:
+            disk = CloudDisk(directory)
             send = functools.partial(send_with_innfeed, sender)
-
-            def slowed(sources: Path) -> Measure:
-                start = functools.partial(outfeed_relay, environment=disk.environment | {"PYTHONPATH": str(sources)})
-                return functools.partial(relay_rate, start, send, count, 1)
-
-            if version:
-                rival = {version: slowed(stack.enter_context(released_sources(version)))}
-            else:
-                rival = {"inn": functools.partial(relay_rate, inn_relay, send, count, 1)}
+            slowed = functools.partial(outfeed_relay, environment=disk.environment)
+            contenders = relays(send, count, 1) | {"outfeed": functools.partial(relay_rate, slowed, send, count, 1)}
             with disk.slowed(SYNC_NANOSECONDS):
-                await self.compare(name, goal, None, outfeed=slowed(CURRENT_SOURCES), **rival)
+                await self.compare("relay-cloud", None, None, **contenders)
 
     async def compare(self, name: str, goal: float | None, cpu_goal: float | None, **contenders: Measure) -> None:
         """Run ours and then the rival in alternating rounds, and print the ratios of their rates and CPU times."""

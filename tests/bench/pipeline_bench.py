@@ -27,16 +27,15 @@ import pyarrow.parquet as pq
 
 from bench.common import cost, ratio_line, scratch_directory
 from bench.spark_jobs import KINDS, job, warmed_up, watch
+from compat.released_code import extract
 from forebay.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.common.direct import blocking_channel
-from support.common.environment import CHECKOUT
-from support.common.releases import COMMITS
+from support.common.releases import LAST_RELEASE
 from support.store.server import StoreServer, run_store
 
 ROWS = 200_000 * int(os.environ.get("SCALE", "1"))
-RELEASED = "0.2.0"
 BODY_BYTES = 200
 BATCH = 1000
 QUEUE = "orders"
@@ -85,7 +84,7 @@ async def measure_formats(rows: int) -> dict[tuple[str, str], Run]:
 
 async def measure_release(rows: int) -> dict[str, Run]:
     async with filled_store(rows) as (server, directory):
-        return await round_trip(server, rows, directory / RELEASED)
+        return await round_trip(server, rows, directory / LAST_RELEASE)
 
 
 async def measure_scripts(rows: int) -> dict[str, float]:
@@ -117,14 +116,10 @@ async def round_trip(server: StoreServer, rows: int, archive: Path, *options: st
 
 
 @contextmanager
-def released_code(version: str = RELEASED) -> Iterator[None]:
-    """Make child processes run the release, which is unpacked from the git history."""
-    commit = COMMITS[version]
-    command = ["git", "archive", commit, "services", "spark"]
-    archive = subprocess.run(command, cwd=CHECKOUT, capture_output=True, check=False)
-    assert not archive.returncode, f"this needs commit {commit} in the git history: {archive.stderr.decode()}"
+def released_code() -> Iterator[None]:
+    """Make child processes run the last release, which is unpacked from the git history."""
     with scratch_directory() as directory:
-        subprocess.run(["tar", "-x"], input=archive.stdout, cwd=directory, check=True)
+        extract(LAST_RELEASE, directory, "services", "spark")
         with patch.dict(os.environ, PYTHONPATH=f"{directory}/services:{directory}/spark"):
             # This also compiles the modules, as the first run does for the current ones.
             modules = "forebay.store.service, forebay_spark.jobs.archive, forebay_spark.jobs.replay"

@@ -3,7 +3,7 @@
 It archives 100,000 JSON or protobuf orders (times SCALE) into five typed columns, in a Spark session that has done so
 before, as that of a continuous job has.
 
-The rivals are the jobs of release 0.3.0, and a plain pika and deltalake script. Each
+The rivals are the jobs of the last release, and a plain pika and deltalake script. Each
 figure is the median of three runs. CPU time includes the driver, the JVM and its workers, but not the Store.
 """
 
@@ -33,7 +33,6 @@ from support.spark.queues import blocking_store
 from support.store.server import StoreServer
 
 ROWS = int(sys.argv[1]) if sys.argv[1:] else 100_000 * int(os.environ.get("SCALE", "1"))
-RELEASED = "0.3.0"
 RUNS = 3
 SCRIPT_BATCH = 10_000
 SCHEMA = "order_id BIGINT, region STRING, total DECIMAL(12,2), weight DOUBLE, placed_at TIMESTAMP"
@@ -67,8 +66,8 @@ def main():
 
 
 def measure(work):
-    with released_code(RELEASED), session(2) as run:
-        released = repeat("archive of 0.3.0", lambda: work.archive(run, SCHEMA))
+    with released_code(), session(2) as run:
+        released = repeat("archive of the last release", lambda: work.archive(run, SCHEMA))
     with session(2) as run:
         clean = repeat("archive", lambda: work.archive(run, SCHEMA))
         protobuf = repeat("archive of protobuf", lambda: work.archive_protobuf(run))

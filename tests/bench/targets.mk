@@ -52,7 +52,7 @@ bench-ordering: venv ## Measure an ordering key against an unordered queue, and 
 	$(BENCH) bench.ordering_bench $(ARGS)
 
 .PHONY: bench-grpc
-bench-grpc: venv ## Measure a Store's CPU time per gRPC message against release 0.5.0, and single confirms against JetStream
+bench-grpc: venv ## Measure a Store's CPU time per gRPC message against the last release, and single confirms against JetStream
 	@tests/bench/install.sh store
 	$(BENCH) bench.grpc_bench $(ARGS)
 
@@ -98,11 +98,11 @@ bench-conduit: venv ## Measure conduit against zenoh (SCALE=10 for ten times as 
 	$(BENCH) bench.conduit_bench $(ARGS)
 
 .PHONY: bench-conduit-grpc
-bench-conduit-grpc: venv ## Compare conduit's gRPC interface with release 0.7.0
+bench-conduit-grpc: venv ## Compare conduit's gRPC interface with the last release
 	$(BENCH) bench.conduit_grpc_bench $(ARGS)
 
 .PHONY: bench-calls
-bench-calls: venv ## Compare the CPU time of the Python clients' ordinary calls with release 0.9.0
+bench-calls: venv ## Compare the CPU time of the Python clients' ordinary calls with the last release
 	$(BENCH) bench.calls_bench $(ARGS)
 
 .PHONY: bench-idle
@@ -152,11 +152,11 @@ bench-verify: venv ## Measure verify-messages against a plain read (SCALE=10 for
 	$(BENCH) bench.verify_bench $(ARGS)
 
 .PHONY: bench-pipeline
-bench-pipeline: venv ## Measure archive and replay against version 0.2.0 (SCALE=10 for the full sizes)
+bench-pipeline: venv ## Measure archive and replay against the last release (SCALE=10 for the full sizes)
 	$(BENCH) bench.pipeline_bench $(ARGS)
 
 .PHONY: bench-tables
-bench-tables: venv ## Measure typed archives and backfills against version 0.3.0 and a pika script, and rereading against Parquet
+bench-tables: venv ## Measure typed archives and backfills against the last release and a pika script, and rereading against Parquet
 	$(BENCH) bench.table_bench $(ARGS)
 	$(BENCH) bench.reread_bench $(ARGS)
 
@@ -175,7 +175,7 @@ bench-bursts: venv ## Measure the bytes sent per byte delivered in bursts over s
 	$(BENCH) bench.burst_bench $(ARGS)
 
 .PHONY: bench-cli
-bench-cli: venv ## Measure the CPU time of client commands against version 0.1.0
+bench-cli: venv ## Measure the CPU time of client commands against the last release
 	$(BENCH) bench.cli_bench $(ARGS)
 
 .PHONY: bench-archive-memory
