@@ -23,10 +23,7 @@ SPARK_IMAGE ?= $(IMAGE_PREFIX)/forebay-spark:$(VERSION)
 RELEASES = $(shell sed -n '/^[0-9]/s/  */=/p' tests/releases.txt)
 # $(call commit_of,X) is the commit of the released version X. Any other git revision stays as it is.
 commit_of = $(or $(patsubst $(1)=%,%,$(filter $(1)=%,$(RELEASES))),$(1))
-# The commits from which tests/e2e upgrades.
-RELEASE_COMMITS = $(foreach release,$(RELEASES),$(lastword $(subst =, ,$(release))))
-LAST_RELEASE = $(lastword $(RELEASE_COMMITS))
-OLDER_RELEASES = $(filter-out $(lastword $(RELEASE_COMMITS)),$(RELEASE_COMMITS))
+LAST_RELEASE = $(lastword $(subst =, ,$(RELEASES)))
 DIST ?= build/dist
 HELM ?= helm
 # Builds the image: docker, podman or buildah, whichever is installed.
@@ -226,7 +223,7 @@ test-images: venv
 .PHONY: cluster-images
 cluster-images: test-images ## Build IMAGE and SPARK_IMAGE without a registry, and load them into that cluster
 	@for image in $(IMAGE) $(SPARK_IMAGE); do \
-		tests/cluster/load-image.sh $$image && tests/cluster/released-images.sh $$image $(LAST_RELEASE) || exit; done
+		tests/cluster/load-image.sh $$image && tests/cluster/released-image.sh $$image $(LAST_RELEASE) || exit; done
 
 .PHONY: e2e
 e2e: venv ## Run the end-to-end tests on the cluster of KUBECONFIG, which has IMAGE and SPARK_IMAGE
@@ -238,37 +235,21 @@ cluster-down: ## Stop that cluster and delete its data
 
 ##@ Extended tests, which a release requires
 
-EXTENDED := test-explore test-threads test-schedules test-deliveries test-workloads fuzz conformance test-delta-spark soak test-released test-peers test-upgrades test-lockdown
+EXTENDED := test-explore test-threads test-schedules test-deliveries test-workloads fuzz conformance test-delta-spark soak test-peers test-lockdown
 
 .PHONY: test-extended
 test-extended: ## Run everything that a release requires besides .ci/run and its part long; takes hours (root)
 	$(MAKE) --jobs=1 --keep-going $(EXTENDED)
 
-RELEASED_PROGRAMS := tests/compat/test_released_programs.py
-PATTERNS := tests/compat/test_patterns.py
-
-.PHONY: test-released
-test-released: venv ## Run the examples and the client and command tests of earlier releases against this code, and application patterns on both (root)
-	$(BIN)/pytest -m 'extended or slow' $(PATTERNS)
-	$(BIN)/pytest -m extended --capture=no -o faulthandler_timeout=0 $(RELEASED_PROGRAMS) $(ARGS)
-
 .PHONY: test-peers
-test-peers: venv ## Run the tests marked `extended`: against older releases, Traefik, Envoy, rabbitmqadmin, Telegraf and Flux
+test-peers: venv ## Run the tests marked `extended`: against Traefik, Envoy, rabbitmqadmin, Telegraf and Flux
 	tests/support/peers/scripts/install-monitors.sh
 	tests/support/peers/scripts/install-ingresses.sh
-	$(ALL_TESTS) -m extended --ignore=$(RELEASED_PROGRAMS) --ignore=$(PATTERNS)
-
-.PHONY: test-upgrades
-test-upgrades: cluster cluster-images ## Upgrade from the releases before the last one, on a test cluster that it starts and deletes (root)
-	tests/cluster/released-images.sh $(IMAGE) $(OLDER_RELEASES)
-	tests/cluster/released-images.sh $(SPARK_IMAGE) $(wordlist 4,$(words $(OLDER_RELEASES)),$(OLDER_RELEASES))
-	. tests/cluster/lib.sh && trap tests/cluster/down.sh EXIT && KUBECONFIG=$$DIR/admin.conf $(E2E_TESTS) -m extended -k upgrade
+	$(ALL_TESTS) -m extended
 
 .PHONY: test-lockdown
-test-lockdown: ## Run the tour with enforced NetworkPolicies, and lose a node, on a test cluster that it starts and deletes (root)
-	@# Not prerequisites, which make builds only once, although test-upgrades deletes the cluster.
-	$(MAKE) --jobs=1 cluster cluster-images
-	. tests/cluster/lib.sh && trap tests/cluster/down.sh EXIT && KUBECONFIG=$$DIR/admin.conf $(E2E_TESTS) -m extended -k 'not upgrade'
+test-lockdown: cluster cluster-images ## Run the tour with enforced NetworkPolicies, and lose a node, on a test cluster that it starts and deletes (root)
+	. tests/cluster/lib.sh && trap tests/cluster/down.sh EXIT && KUBECONFIG=$$DIR/admin.conf $(E2E_TESTS) -m extended
 
 .PHONY: test-schedules
 test-schedules: venv ## Simulate COUNT fault schedules of a mirrored Store (default 10,000), from the seed FIRST

@@ -33,9 +33,7 @@ jobs:
           - test-delta-spark
           - soak
           - test-peers
-          - test-upgrades
           - test-lockdown
-          - test-released
     uses: ./.github/workflows/debian.yaml
     with:
       command: tests/support/peers/scripts/install.sh; make ${{ matrix.target }}

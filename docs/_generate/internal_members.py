@@ -6,7 +6,7 @@ from typing import Any
 import griffe
 
 INTERNAL = re.compile(r"\.\s+Internal[.:;]")
-"""The mark by which tests/compat/surface.py also excludes a member from the compatibility promise."""
+"""The mark of a member that programs must not use. Only what the pages show is pinned at a release."""
 
 
 class HideInternalMembers(griffe.Extension):

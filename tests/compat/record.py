@@ -1,7 +1,7 @@
 """Record the fixtures of a release. In tests/: `RELEASE/.venv/bin/python -m compat.record RELEASE DIRECTORY`.
 
 RELEASE is a checkout of that release, after `make venv`. Fixtures that are committed are never recorded again: a new
-format version gets a directory of its own. The release's new names are added to the lists in `data/released`.
+format version gets a directory of its own. The lists of names and the protos in `data/released` are updated.
 """
 
 import asyncio
@@ -34,7 +34,7 @@ from compat.record_broker import record_broker
 from compat.record_packed_backlogs import record_packed_backlogs
 from compat.record_recovery import record_erasure, record_handover
 from compat.record_store_state import record_store_state
-from compat.released_names import add_names
+from compat.released_names import add_names, write_names
 from compat.router_backlog import record_router_backlog
 from compat.surface import cli_surface, crd_surface, documented_python_surface
 from forebay.client import OutfeedClient
@@ -108,14 +108,18 @@ async def record_data(ending: str, directory: Path, target: Path) -> None:
     pack(target / f"{ending}.tar.xz", {"data": deployment.data}, spilled=spilled)
 
 
+def record_surface(release: Path) -> None:
+    write_names(RELEASED_DATA / "python.txt", documented_python_surface(release))
+    write_names(RELEASED_DATA / "cli.txt", cli_surface())
+    crds = [yaml.safe_load(path.read_text()) for path in release.glob("charts/forebay/files/crds/*.yaml")]
+    add_names(RELEASED_DATA / "crd.txt", VERSION, crd_surface(crds))
+    build = [FOREBAY.with_name("buf"), "build", release / "protos", "--exclude-source-info"]
+    subprocess.run([*build, "--output", RELEASED_DATA / "protos.binpb"], check=True)
+
+
 def main(release: Path, target: Path) -> None:
     assert Path(forebay.__file__).is_relative_to(release), "run this with the Python of the release"
-    crds = [yaml.safe_load(path.read_text()) for path in release.glob("charts/forebay/files/crds/*.yaml")]
-    surfaces = {"python": documented_python_surface(), "cli": cli_surface(), "crd": crd_surface(crds)}
-    for name, lines in surfaces.items():
-        add_names(RELEASED_DATA / f"{name}.txt", VERSION, lines)
-    build = [FOREBAY.with_name("buf"), "build", release / "protos", "--exclude-source-info"]
-    subprocess.run([*build, "--output", target / "protos.binpb"], check=True)
+    record_surface(release)
     recorders = [partial(record_data, ending) for ending in ENDINGS]
     recorders += record_broker, record_store_state, record_handover, record_erasure
     recorders += record_router_backlog, record_backlogs, record_packed_backlogs, record_import

@@ -1,146 +1,117 @@
-"""The public surface of the installed Forebay, as lines of text: Python names, commands, options and CRD fields."""
+"""The documented surface of the installed Forebay, as lines of text: Python names, commands, options and CRD fields."""
 
-import dataclasses
+import dis
 import inspect
 import re
-from argparse import ArgumentParser
-from collections.abc import Iterator
+from argparse import SUPPRESS, ArgumentParser
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from enum import Enum
 from importlib import import_module
 from importlib.metadata import distribution
+from pathlib import Path
 from pkgutil import resolve_name
 
-from pydantic import BaseModel
 from typer.main import get_command
 
-PACKAGES = (
-    "forebay.api",
-    "forebay.api.v1alpha1",
-    "forebay.client",
-    "forebay.client.bridge",
-    "forebay.client.conduit",
-    "forebay.client.conduitservice",
-    "forebay.client.router",
-    "forebay.client.sync",
-    "forebay.msgstore",
-    "forebay.outfeed",
-    "forebay.runtime",
-    "forebay.spill",
-    "forebay.store.backing",
-    "forebay.testing",
-    "forebay_spark.archive",
-    "forebay_spark.connector",
-)
-"""The packages whose `__all__` is checked against the releases."""
-RESOURCE_MODELS = "forebay.api.v1alpha1"
-UNDOCUMENTED = (
-    "forebay.api",
-    RESOURCE_MODELS,
-    "forebay.msgstore",
-    "forebay.outfeed",
-    "forebay.runtime",
-    "forebay.spill",
-    "forebay.store.backing",
-)
-"""The packages that the manual does not document. Their names up to 0.10.0 must keep working, but no more are added."""
-NAMES = (
-    "forebay.cli.kubectl.main:app",
-    "forebay.cli.main:app",
-    "forebay.conduit.core.errors:NotAgreedError",
-    "forebay.conduit.core.errors:SampleTooLargeError",
-    "forebay.store.backing.variable:open_variable",
+from compat.python_reference import Entry, reference_entries
+
+OUTSIDE_THE_REFERENCE = (
+    "forebay.testing.plugin:forebay_services",
     "forebay.testing.plugin:forebay_store",
-    "forebay_operator.main:app",
+    "forebay_spark.archive:delete_rows",
+    "forebay_spark.archive:read_archive",
+    "forebay_spark.connector:register",
+    "forebay_spark.connector:start_session",
     "forebay_spark.sources.messages:MessagesSource",
     "forebay_spark.sources.outcomes:OutcomesSource",
+    "forebay_spark.sources.spill:SpillSource",
 )
-INTERNAL = re.compile(r"\.\s+Internal[.:;]")
-"""The mark in the docstring of a member that programs must not use."""
+"""The Python names that only handwritten pages show."""
 
 
-def public_objects(*, internal: bool = True) -> Iterator[tuple[str, object]]:
-    """Yield each public name with its value. Without `internal`, omit the members that are marked as internal."""
-    exported = [f"{each}:{name}" for each in PACKAGES for name in import_module(each).__all__]
-    for name in (*exported, *NAMES):
-        value = resolve_name(name)
-        yield name, value
-        if inspect.isclass(value) and is_ours(value):
-            for member in _members(value):
-                inner = getattr(value, member, None)
-                if internal or not is_internal(inner):
-                    yield f"{name}.{member}", inner
+def documented_python_surface(checkout: Path) -> Iterator[str]:
+    """Yield each Python name that the manual of a checkout shows, followed by its documented parameters."""
+    entries = list(reference_entries(checkout))
+    for entry in entries:
+        shown = entry.members_and_parameters
+        members = [f"{entry.name}.{each}" for each in shown & _members(resolve_name(entry.name))]
+        for name, *words in map(str.split, python_lines([entry.name, *members])):
+            # A class that only a method creates is listed without parameters.
+            is_shown = name != entry.name or entry.text.startswith("(")
+            yield " ".join([name, *(word for word in words if is_shown and _name_in(word) in {*shown, ""})])
+    yield from python_lines([*OUTSIDE_THE_REFERENCE, *_types_in_signatures(entries)])
 
 
-def is_internal(member) -> bool:
-    """Return whether the docstring of a member marks it as internal."""
-    return bool(INTERNAL.search(f". {member.__doc__}"))
+def _name_in(word: str) -> str:
+    return word.rpartition(":")[2].strip("*=")
 
 
-def python_surface(*, internal: bool = True) -> Iterator[str]:
-    """Yield each public name, followed by its parameters if it has any.
-
-    A release is recorded without `internal`. It is checked with it, because releases before 0.6.0 pin such members.
-    """
-    for name, value in public_objects(internal=internal):
-        yield f"{name} {_parameters(value)}".strip()
-
-
-def package_of(line: str) -> str:
-    """Return the package of a line or record entry that begins with a Python name."""
-    return line.partition(":")[0]
+def _types_in_signatures(entries: list[Entry]) -> Iterator[str]:
+    """Yield the exported names that a signature mentions, and that have no entry of their own."""
+    mentioned = {word for entry in entries for word in re.findall(r"(?:[:=|>] |\[)([A-Z]\w+)", entry.text)}
+    listed = {entry.name for entry in entries}
+    for module in {name.partition(":")[0] for name in listed}:
+        exported = {f"{module}:{name}" for name in mentioned.intersection(import_module(module).__all__)}
+        yield from exported - listed
 
 
-def documented_python_surface() -> Iterator[str]:
-    """Yield the lines that a new release records: no internal members, and nothing from undocumented packages."""
-    return (line for line in python_surface(internal=False) if package_of(line) not in UNDOCUMENTED)
+def python_lines(names: Iterable[str]) -> Iterator[str]:
+    """Yield each of these names that exists, followed by its parameters."""
+    for name in names:
+        module, _, path = name.partition(":")
+        outer, _, member = path.partition(".")
+        with suppress(ImportError, AttributeError):
+            value = resolve_name(f"{module}:{outer}")
+            if not member:
+                yield f"{name} {_parameters(value)}".strip()
+            elif member in _members(value):
+                yield f"{name} {_parameters(getattr(value, member, None))}".strip()
 
 
-def is_ours(value) -> bool:
-    module = value.__module__ or ""
-    return module.startswith("forebay") and not module.startswith("forebay.pb")
+def _own_bases(value) -> list[type]:
+    return [base for base in getattr(value, "__mro__", ()) if re.match(r"forebay(?!\.pb)", base.__module__)]
 
 
-def _members(cls) -> set[str]:
-    names = {name for base in cls.__mro__ if is_ours(base) for name in vars(base)}
-    if dataclasses.is_dataclass(cls):
-        names |= {field.name for field in dataclasses.fields(cls)}
-    if issubclass(cls, BaseModel):
-        names |= set(cls.model_fields)
-    if issubclass(cls, Enum):
-        names |= set(cls.__members__)
-    return {name for name in names if not name.startswith(("_", "model_"))}
+def _members(value) -> set[str]:
+    """Return the names of a class's methods and fields, and of the attributes that its methods assign."""
+    names = set()
+    for base in _own_bases(value):
+        names |= {*vars(base), *inspect.get_annotations(base), *_assigned_attributes(base)}
+    return {name for name in names if not name.startswith("_")}
+
+
+def _assigned_attributes(cls: type) -> Iterator[str]:
+    for function in filter(inspect.isfunction, vars(cls).values()):
+        yield from (each.argval for each in dis.get_instructions(function) if each.opname == "STORE_ATTR")
 
 
 def _parameters(value) -> str:
     """Return words such as `0:address`, `1:body=` and `ttl=`: position if any, name, and `=` if optional."""
     if inspect.isclass(value):
-        constructors = {"__init__", "__new__"}
-        own = any(is_ours(base) and constructors & vars(base).keys() for base in value.__mro__)
-        if not own or issubclass(value, Enum) or getattr(value, "_is_protocol", False):
+        has_constructor = any({"__init__", "__new__"} & vars(base).keys() for base in _own_bases(value))
+        if not has_constructor or issubclass(value, Enum) or getattr(value, "_is_protocol", False):
             return ""
     elif not (inspect.isfunction(value) or inspect.ismethod(value)):
         return ""
     parameters = [each for each in inspect.signature(value).parameters.values() if each.name != "self"]
-    former_names = getattr(value.__init__ if inspect.isclass(value) else value, "former_names", {})
-    formerly = {current: former for former, current in former_names.items()}
     words = []
     for index, each in enumerate(parameters):
         if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):
             words.append("*=" if each.kind is each.VAR_POSITIONAL else "**=")
         else:
             position = "" if each.kind is each.KEYWORD_ONLY else f"{index}:"
-            name = formerly.get(each.name, each.name)
-            words.append(f"{position}{name}{'' if each.default is each.empty else '='}")
-            words += [f"{position}{each.name}="] * (name != each.name)
+            words.append(f"{position}{each.name}{'' if each.default is each.empty else '='}")
     return " ".join(words)
 
 
 def cli_surface() -> Iterator[str]:
-    """Yield each command, followed by its arguments, options and environment variables."""
+    """Yield each visible command, followed by its arguments, options and environment variables."""
     for script in distribution("forebay").entry_points.select(group="console_scripts"):
         yield from _commands(script.name, get_command(script.load()))
     for name, parser in job_parsers().items():
-        words = (word + "=" * (not each.required) for each in parser._actions for word in each.option_strings)
+        visible = (each for each in parser._actions if each.help is not SUPPRESS)
+        words = (word + "=" * (not each.required) for each in visible for word in each.option_strings)
         yield " ".join([f"forebay_spark/{name}", *words])
 
 
@@ -154,12 +125,15 @@ def _commands(name: str, command) -> Iterator[str]:
     words = []
     arguments = [each for each in command.params if each.param_type_name == "argument"]
     for each in command.params:
+        if getattr(each, "hidden", False):
+            continue
         spellings = [f"{arguments.index(each)}:"] if each in arguments else [*each.opts, *each.secondary_opts]
         words += [word + "=" * (not each.required) for word in spellings]
         words += [f"${each.envvar}="] if each.envvar else []
     yield " ".join([name, *words])
     for word, inner in getattr(command, "commands", {}).items():
-        yield from _commands(f"{name}/{word}", inner)
+        if not inner.hidden:
+            yield from _commands(f"{name}/{word}", inner)
 
 
 def crd_surface(definitions: list[dict]) -> Iterator[str]:

@@ -1,42 +1,50 @@
-"""Programs, scripts and manifests written for a released version keep working."""
+"""Programs and scripts that follow the manual of the last release keep working, and stored resources stay valid."""
 
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 
-from compat.fixtures import RELEASED_DATA, RELEASES, by_tier
+from compat.fixtures import RELEASED_DATA, RELEASES
 from compat.released_names import add_names, read_names
-from compat.surface import (
-    PACKAGES,
-    UNDOCUMENTED,
-    breaks,
-    cli_surface,
-    crd_surface,
-    documented_python_surface,
-    package_of,
-    python_surface,
-)
+from compat.surface import breaks, cli_surface, crd_surface, documented_python_surface, python_lines
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.yaml_text import load_yaml
 
-
-def current_crds():
-    paths = (CHECKOUT / "charts" / "forebay" / "files" / "crds").glob("*.yaml")
-    return crd_surface([load_yaml(path.read_text()) for path in paths])
+WITHDRAWN = ("forebay.client.router:Thread.expects_successor", "forebay.client.router:Thread.stopped")
+"""The pinned names that the next release removes. Empty this when that release is recorded."""
 
 
-@pytest.mark.parametrize(("name", "current"), [("python", python_surface), ("cli", cli_surface), ("crd", current_crds)])
-def test_released_python_cli_and_crd_apis_have_no_breaking_change(name, current):
-    first_releases = read_names(RELEASED_DATA / f"{name}.txt")
+def pinned(name):
+    lines = (RELEASED_DATA / name).read_text().splitlines()
+    assert lines
+    return lines
+
+
+def test_documented_python_names_of_the_last_release_keep_working():
+    released = pinned("python.txt")
+    current = list(python_lines(line.split()[0] for line in released))
+    assert breaks(released, current) == [f"{name} is missing" for name in WITHDRAWN]
+
+
+@pytest.mark.parametrize("name", WITHDRAWN)
+def test_changelog_names_what_is_withdrawn(name):
+    next_release = (CHECKOUT / "CHANGELOG.md").read_text().split("\n## ")[1]
+    assert f"`{name.rpartition('.')[2]}`" in next_release
+
+
+def test_documented_commands_of_the_last_release_keep_working():
+    assert breaks(pinned("cli.txt"), list(cli_surface())) == []
+
+
+def test_crds_keep_the_fields_of_every_release():
+    first_releases = read_names(RELEASED_DATA / "crd.txt")
     assert first_releases
     assert set(first_releases.values()) <= set(RELEASES)
-    current_lines = list(current())
-    found = []
-    for release in RELEASES:
-        released = [line for line, first in first_releases.items() if first == release]
-        found += [f"{problem} (released in {release})" for problem in breaks(released, current_lines)]
-    assert found == []
+    paths = (CHECKOUT / "charts" / "forebay" / "files" / "crds").glob("*.yaml")
+    current = list(crd_surface([load_yaml(path.read_text()) for path in paths]))
+    assert breaks(list(first_releases), current) == []
 
 
 @pytest.mark.parametrize(
@@ -54,19 +62,23 @@ def test_compatibility_check_allows_only_optional_additions(current, expected):
     assert breaks(["send 0:body ttl="], [current]) == expected
 
 
-def test_recording_omits_the_members_that_are_marked_as_internal():
-    recorded = {line.split()[0] for line in documented_python_surface()}
-    assert "forebay.client.router:Thread.reply" in recorded
-    assert "forebay.client.router:Thread.begin_turn" not in recorded
+@pytest.fixture(scope="module")
+def documented():
+    return {line.split()[0] for line in documented_python_surface(CHECKOUT)}
 
 
-def test_recording_omits_the_packages_that_the_manual_does_not_document():
+def test_recording_has_methods_and_attributes_but_no_internal_members(documented):
+    members = {name.partition(":Thread.")[2] for name in documented}
+    assert {"reply", "address", "ending"} <= members
+    assert not {"begin_turn", "gate", "settlements", "turn", "discards_unawaited_replies"} & members
+
+
+def test_recording_has_every_name_that_a_user_page_imports(documented):
     pages = [page for page in (CHECKOUT / "docs").rglob("*.md") if page.parent.name != "contributing"]
-    manual = "\n".join(page.read_text() for page in pages)
-    imported = set(re.findall(r"from (forebay[\w.]*) import", manual))
-    recorded = {package_of(line) for line in documented_python_surface()}
-    assert imported & set(UNDOCUMENTED) == set()
-    assert set(PACKAGES) - recorded == set(UNDOCUMENTED)
+    imports = re.findall(r"from (forebay[\w.]*) import (\w+(?:, \w+)*)", "\n".join(map(Path.read_text, pages)))
+    imported = {f"{module}:{name}" for module, names in imports for name in names.split(", ")}
+    assert imported
+    assert imported - documented == set()
 
 
 def test_recording_keeps_the_first_release_of_each_signature(tmp_path):
@@ -76,13 +88,8 @@ def test_recording_keeps_the_first_release_of_each_signature(tmp_path):
     assert file.read_text() == "0.1.0 close\n0.1.0 send 0:body\n0.2.0 send 0:body ttl=\n"
 
 
-def test_recording_imports_no_module_that_an_older_release_may_lack():
-    assert not re.findall(r"(?m)^(?:from|import) forebay.*", (CHECKOUT / "tests/compat/surface.py").read_text())
-
-
-@pytest.mark.parametrize("release", by_tier(RELEASES))
-def test_the_protos_have_no_breaking_change(release):
-    released = RELEASES[release] / "protos.binpb"
+def test_the_protos_have_no_breaking_change():
+    released = RELEASED_DATA / "protos.binpb"
     command = [FOREBAY.with_name("buf"), "breaking", CHECKOUT / "protos", "--against", released]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr

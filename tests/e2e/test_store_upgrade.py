@@ -1,4 +1,4 @@
-"""The CRDs, the operator, a mirrored Store and a team's archive are upgraded from a release under traffic."""
+"""The CRDs, the operator, a mirrored Store and a team's archive are upgraded from the last release under traffic."""
 
 import time
 from collections import Counter
@@ -29,7 +29,7 @@ from e2e.release import SPARK_IMAGE, Release, installed
 from e2e.store_client import StoreClient, client_in
 from forebay.pb.store.v1.store_pb2 import DeleteQueueRequest
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from support.common.releases import COMMITS, LAST_RELEASE, releases_since
+from support.common.releases import COMMITS, LAST_RELEASE
 from support.kube.apiserver import install_crds
 from support.kube.helm_chart import chart_of
 from support.kube.operator_namespace import resource
@@ -41,8 +41,6 @@ SERVICE = f"{NAME}-store.{BROKER}.svc"
 TABLE = "/lake/audit"
 ADDRESSES = ["orders", "jobs", "readings"]
 """Those to which the gRPC, AMQP and MQTT clients publish."""
-OLDER_RELEASES = [COMMITS[version] for version in releases_since("0.4.0")[:-1]]
-"""`make test-upgrades` also builds the Spark images of these."""
 RECENT = 5
 """The number of copies of jobs that a policy leaves in the queue `recent`. It moves the others to `older`."""
 
@@ -87,13 +85,11 @@ def team_manifests() -> list[Body]:
     ]
 
 
-@pytest.fixture(
-    params=[COMMITS[LAST_RELEASE], *(pytest.param(each, marks=pytest.mark.extended) for each in OLDER_RELEASES)]
-)
-def old(cluster: Cluster, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[Release]:
+@pytest.fixture
+def old(cluster: Cluster, tmp_path: Path) -> Iterator[Release]:
     try:
-        install_crds(cluster.kubeconfig, chart_of(request.param, tmp_path) / "files" / "crds")
-        with installed(cluster, [BROKER, TEAM], request.param) as old:
+        install_crds(cluster.kubeconfig, chart_of(COMMITS[LAST_RELEASE], tmp_path) / "files" / "crds")
+        with installed(cluster, [BROKER, TEAM], COMMITS[LAST_RELEASE]) as old:
             yield old
     finally:
         install_crds(cluster.kubeconfig)  # The other tests share them.

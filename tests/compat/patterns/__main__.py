@@ -1,4 +1,4 @@
-"""Runs the patterns of a release at the same time, and prints their results. Arguments: VERSION ROUTER SECONDS."""
+"""Runs the patterns at the same time, and prints their results. Arguments: ROUTER SECONDS."""
 
 import asyncio
 import inspect
@@ -8,7 +8,7 @@ import sys
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
-from compat.patterns.catalog import Site, patterns_of
+from compat.patterns.catalog import PATTERNS, Site
 from forebay.testing import TemporaryStore
 
 
@@ -21,15 +21,14 @@ async def result_of(run, site, seconds):
         return repr(error)
 
 
-async def main(version, router, seconds):
-    patterns = patterns_of(version)
-    names = {name: name.replace("_", "-")[:40].rstrip("-") for name in patterns}
-    queues = {names[name]: each.queue for name, each in patterns.items() if each.queue is not None}
-    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(2 * len(patterns)))
+async def main(router, seconds):
+    names = {name: name.replace("_", "-")[:40].rstrip("-") for name in PATTERNS}
+    queues = {names[name]: each.queue for name, each in PATTERNS.items() if each.queue is not None}
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(2 * len(PATTERNS)))
     with TemporaryStore(queues) as server:
-        sites = {name: Site(server.address, server.amqp_url, router, names[name]) for name in patterns}
-        runs = (result_of(each.run, sites[name], float(seconds)) for name, each in patterns.items())
-        results = dict(zip(patterns, await asyncio.gather(*runs), strict=True))
+        sites = {name: Site(server.address, server.amqp_url, router, names[name]) for name in PATTERNS}
+        runs = (result_of(each.run, sites[name], float(seconds)) for name, each in PATTERNS.items())
+        results = dict(zip(PATTERNS, await asyncio.gather(*runs), strict=True))
     print(json.dumps(results), flush=True)  # noqa: T201
     os._exit(0)  # The thread of a stalled pattern never ends.
 

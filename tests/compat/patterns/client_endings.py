@@ -59,7 +59,7 @@ def count_queued(site):
     return status.ready + status.unacked
 
 
-@pattern("done or queued", since="0.8.0", broken_in="0.9.0", queue={})
+@pattern("done or queued", queue={})
 def unclosed_worker_with_a_temporary_directory(site):
     with SyncStore(site.store, timeout=None) as store:
         store.publish(site.name, b"invoice", exchange="")
@@ -68,7 +68,7 @@ def unclosed_worker_with_a_temporary_directory(site):
         return "done or queued" if any(Path(archive).iterdir()) or count_queued(site) else "lost"
 
 
-@pattern("handled or reported", since="0.8.0", broken_in="0.9.0")
+@pattern("handled or reported")
 async def controller_that_writes_to_a_closing_device(site):
     async def obey(delivery):
         handled.extend(delivery.payloads)
@@ -115,7 +115,7 @@ class FakePrimary(grpc.GenericRpcHandler):
         return grpc.stream_stream_rpc_method_handler(forward)
 
 
-@pattern({"status": 0, "stored": 2}, since="0.8.0", broken_in="0.9.0", queue={})
+@pattern({"status": 0, "stored": 2}, queue={})
 def client_of_a_mirrored_store_on_several_loops(site):
     with blocking_channel(site.store) as channel:
         server = grpc.server(ThreadPoolExecutor(8), [FakePrimary(channel)])
@@ -128,7 +128,7 @@ def client_of_a_mirrored_store_on_several_loops(site):
     return {"status": status, "stored": count_queued(site)}
 
 
-@pattern(2, since="0.8.0", broken_in="0.9.0", queue={})
+@pattern(2, queue={})
 def subclass_that_publishes_in_close(site):
     class AuditedStore(SyncStore):
         def close(self):

@@ -8,7 +8,7 @@ from threading import Barrier, Event
 
 import pika
 
-from compat.patterns.catalog import KEYED, pattern, upgraded
+from compat.patterns.catalog import KEYED, pattern
 from forebay.client import Store, make_message
 from forebay.client.sync import SyncStore
 
@@ -54,7 +54,7 @@ def steady_neighbor(site):
             stopped.set()
 
 
-@pattern("full batches", since="0.6.0", broken_in="0.7.0", queue=KEYED)
+@pattern("full batches", queue=KEYED)
 def subscribe_for_each_batch(site):
     fill(site, 3000)
     sizes = []
@@ -72,7 +72,7 @@ def subscribe_for_each_batch(site):
     return "full batches"
 
 
-@pattern(100, since="0.6.0", broken_in="0.7.0", queue=KEYED)
+@pattern(100, queue=KEYED)
 def acknowledge_after_looking_ahead(site):
     fill(site, 3000)
     window, done = deque(), 0
@@ -87,7 +87,7 @@ def acknowledge_after_looking_ahead(site):
     return done
 
 
-@pattern(32, since="0.6.0", queue=KEYED)
+@pattern(32, queue=KEYED)
 def pool_whose_threads_all_work_at_once(site):
     def work(_):
         job = consumer.receive()
@@ -121,7 +121,7 @@ async def work_until(site, handle, results, count, workers=1, **options):
         return [await results.get() for _ in range(count)]
 
 
-@pattern(["0", "1", "2"], since="0.6.0", broken_in="0.7.0", queue=KEYED)
+@pattern(["0", "1", "2"], queue=KEYED)
 async def acknowledge_early_and_await_the_next_message(site):
     async def handle(job):
         key = job.headers["key"]
@@ -134,8 +134,7 @@ async def acknowledge_early_and_await_the_next_message(site):
 
     stops, results = defaultdict(asyncio.Event), asyncio.Queue()
     await asyncio.to_thread(fill, site, 3, 2)
-    options = upgraded(Store.worker, ack_frees_key=True)
-    return sorted(await work_until(site, handle, results, 3, concurrency=8, **options))
+    return sorted(await work_until(site, handle, results, 3, concurrency=8, ack_frees_key=True))
 
 
 def failing(times, results):
@@ -152,7 +151,7 @@ def failing(times, results):
     return handle
 
 
-@pattern([[0, 1, 2]] * 10, since="0.6.0", queue=KEYED)
+@pattern([[0, 1, 2]] * 10, queue=KEYED)
 async def several_workers_retry_in_the_order_of_each_key(site):
     results = asyncio.Queue()
     await asyncio.to_thread(fill, site, 10, 3)
@@ -160,11 +159,11 @@ async def several_workers_retry_in_the_order_of_each_key(site):
     return [[number for key, number in done if key == str(each)] for each in range(10)]
 
 
-@pattern([0, 1, 2], broken_in="0.6.0")
+@pattern([0, 1, 2])
 async def retry_before_later_messages_of_a_quorum_queue(site):
     results = asyncio.Queue()
     async with Store.connect(site.store) as store:
         await store.declare_queue(site.name, arguments={"x-queue-type": "quorum"})
     await asyncio.to_thread(fill, site, 1, 3)
-    done = await work_until(site, failing(22, results), results, 3, **upgraded(Store.worker, strict_order=True))
+    done = await work_until(site, failing(22, results), results, 3, strict_order=True)
     return [number for _, number in done]

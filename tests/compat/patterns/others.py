@@ -5,7 +5,7 @@ import json
 import tempfile
 from pathlib import Path
 
-from compat.patterns.catalog import pattern, upgraded
+from compat.patterns.catalog import pattern
 from forebay.api import ManifestError, read_files
 from forebay.client import AnnouncerClient, OutfeedClient, Store
 from forebay.client.conduit import ConduitNodeSettings, Node
@@ -14,7 +14,7 @@ from forebay.client.router import FlowSettings, Process, ProcessSettings, QueueL
 from forebay.client.sync import SyncOutfeedClient, SyncStore
 
 
-@pattern("noticed", since="0.6.0", broken_in="0.7.0")
+@pattern("noticed")
 async def producer_with_a_timeout_around_drain(site):
     async def hang(thread, message):
         await asyncio.Event().wait()
@@ -29,12 +29,12 @@ async def producer_with_a_timeout_around_drain(site):
             await asyncio.sleep(0.01)
             try:
                 async with asyncio.timeout(10):
-                    await shop.drain(**upgraded(shop.drain, until_room=True))
+                    await shop.drain(until_room=True)
             except TimeoutError:
                 return "noticed"
 
 
-@pattern("price", broken_in="0.6.0")
+@pattern("price")
 async def handler_that_sends_if_it_cannot_reply(site):
     async def quote(thread, message):
         try:
@@ -52,7 +52,7 @@ async def handler_that_sends_if_it_cannot_reply(site):
         return await answers.get()
 
 
-@pattern("127.0.0.1", broken_in="0.6.0")
+@pattern("127.0.0.1")
 async def device_that_listens_on_its_second_address(site):
     for host in "192.0.2.1", "127.0.0.1":  # No machine has the first.
         try:
@@ -63,14 +63,14 @@ async def device_that_listens_on_its_second_address(site):
     return None
 
 
-@pattern(8, broken_in="0.7.0")
+@pattern(8)
 def wrapper_that_lists_the_methods_of_a_client(site):
     clients = Store, SyncStore, OutfeedClient, SyncOutfeedClient, AnnouncerClient, ConduitClient, Node, Process
     methods = [[name for name in dir(client) if callable(getattr(client, name))] for client in clients]
     return sum(map(bool, methods))
 
 
-@pattern("refused", broken_in="0.7.0")
+@pattern("refused")
 def check_that_finds_a_mistyped_list(site):
     store = {"apiVersion": "forebay.dev/v1alpha1", "kind": "Store", "metadata": {"name": "main"}, "spec": {}}
     with tempfile.TemporaryDirectory() as directory:

@@ -12,6 +12,7 @@ from compat.patterns.catalog import pattern
 from forebay.client.router import DroppedError, Process
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from support.router.server import RouterProcess
 
 RESENDING_PROGRAM = """
 import asyncio, sys
@@ -38,7 +39,7 @@ asyncio.run(main())
 """
 
 
-@pattern("at most one is lost", since="0.8.0", broken_in="0.9.0")
+@pattern("at most one is lost")
 async def pipeline_that_ends_with_a_manual_ack_stage(site):
     async def parse(thread, message):
         thread.send("pipeline-archive", "record", message.body)
@@ -62,7 +63,7 @@ async def pipeline_that_ends_with_a_manual_ack_stage(site):
     return "at most one is lost" if lost <= 1 else f"{lost} are lost"
 
 
-@pattern(200, broken_in="0.10.0")
+@pattern(200)
 async def import_that_drains_and_then_ends_its_local_collector(site):
     async def collect(thread, message):
         rows.append(message.body)
@@ -79,7 +80,7 @@ async def import_that_drains_and_then_ends_its_local_collector(site):
     return len(rows)
 
 
-@pattern(0, since="0.8.0", broken_in="0.9.0")
+@pattern(0)
 async def process_that_ends_while_it_resends_dropped_messages(site):
     """It runs in a process of its own, because the fault blocks the event loop."""
     command = [sys.executable, "-c", RESENDING_PROGRAM, site.router]
@@ -93,7 +94,7 @@ async def process_that_ends_while_it_resends_dropped_messages(site):
         await program.wait()
 
 
-@pattern({"catalog": "answers", "pool": "answers"}, since="0.8.0", broken_in="0.9.0")
+@pattern({"catalog": "answers", "pool": "answers"})
 async def subscriber_with_one_long_job_while_its_router_stops(site):
     async with AsyncExitStack() as stack:
         routers = await _start_two_routers(stack)
@@ -112,8 +113,6 @@ async def subscriber_with_one_long_job_while_its_router_stops(site):
 
 
 async def _start_two_routers(stack):
-    from support.router.server import RouterProcess  # It cannot be imported with the oldest releases.
-
     directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
     routers = [RouterProcess(directory / name, name) for name in ("east-0", "east-1")]
     for router, peer in zip(routers, reversed(routers), strict=True):
@@ -150,7 +149,7 @@ class _Caller:
         return self._stub.Request(request, timeout=seconds)
 
     async def look_up_for_a_while(self):
-        """Allow for the few requests that a stop of 0.8.0 interrupts."""
+        """Allow for the few requests that the stop can interrupt."""
         calls = []
         for _ in range(30):
             calls.append(self.ask("lookup"))

@@ -52,11 +52,8 @@ def commands_of(*make_arguments):
     return subprocess.check_output(command, cwd=CHECKOUT, env={"PATH": os.environ["PATH"]}, text=True)
 
 
-def test_upgrade_tests_get_the_images_of_every_release():
-    *older, last = COMMITS.values()
-    since_0_4 = older[older.index(COMMITS["0.4.0"]) :]
-    built = re.findall(r"released-images\.sh \S+ ([0-9a-f ]+)", commands_of("test-upgrades"))
-    assert [commits.split() for commits in built] == [[last], older, since_0_4]
+def test_upgrade_test_gets_the_images_of_the_last_release():
+    assert re.findall(r"released-image\.sh \S+ (\w+)", commands_of("cluster-images")) == [COMMITS[LAST_RELEASE]]
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,76 @@
+"""The examples of the last release work with this code."""
+
+import os
+import shutil
+import subprocess
+import sys
+
+import pytest
+
+from compat.released_code import extract
+from support.common.commands import run_command
+from support.common.environment import CHECKOUT
+from support.common.prerequisites import missing
+from support.common.releases import LAST_RELEASE
+
+pytestmark = pytest.mark.slow
+
+ADDITIONS = "archive", "argocd", "compaction", "keda"
+"""Examples that have no service of their own."""
+EXAMPLE_TESTS = [
+    "cli/test_conduit.py",
+    "cli/test_router.py",
+    "docs/test_client_examples.py",
+    "docs/test_tutorials.py",
+    "docs/test_web_guide.py",
+    "shovel/test_telemetry.py",
+]
+"""The integration tests that run the other examples."""
+
+
+@pytest.fixture(scope="module")
+def tree(tmp_path_factory):
+    """A copy of this checkout, with the examples of the release."""
+    tree = extract(LAST_RELEASE, tmp_path_factory.mktemp("released"), "examples")
+    # The tests find the examples relative to their own files.
+    shutil.copytree(CHECKOUT / "tests", tree / "tests", ignore=shutil.ignore_patterns("node_modules", "__pycache__"))
+    for path in CHECKOUT.iterdir():
+        if not (tree / path.name).exists():
+            (tree / path.name).symlink_to(path)
+    return tree
+
+
+def run(directory, *command):
+    # With CI, a missing program fails a test; a skip would go unnoticed.
+    environment = os.environ | {"CI": "1", "PYTEST_ADDOPTS": ""}
+    result = subprocess.run(command, cwd=directory, env=environment, check=False)
+    assert result.returncode == 0, "see the captured output"
+
+
+async def test_example_manifests_are_valid(tree):
+    directories = {file.parent for file in tree.glob("examples/*/*.yaml") if file.parent.name not in ADDITIONS}
+    assert directories
+    for directory in sorted(directories):
+        result = await run_command(["forebay", "validate", "-f", directory], {})
+        assert result.status == 0, result.err
+
+
+def test_worker_example_passes_its_own_tests(tree):
+    run(tree / "examples/worker", sys.executable, "-m", "pytest")
+
+
+@pytest.mark.external
+def test_pipeline_demo_reconciles_its_counts(tree):
+    if os.geteuid():
+        missing("the demo uses fixed ports, and a network namespace needs root")
+    isolated = "unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"
+    run(tree, *isolated, sys.executable, tree / "examples/pipeline/demo.py")
+
+
+@pytest.mark.long("the further examples")
+@pytest.mark.external
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("file", EXAMPLE_TESTS)
+def test_example_passes_the_tests_of_its_successor(tree, file):
+    options = "--tb=short", "-m", "not long", "-o", "faulthandler_timeout=0"
+    run(tree, sys.executable, "-m", "pytest", *options, f"tests/integration/{file}")
