@@ -359,12 +359,13 @@ async def test_stop_does_not_wait_for_a_process_that_has_crashed_meanwhile(domai
 async def test_stop_waits_until_a_slow_process_has_been_sent_everything(domain):
     [router] = domain.routers
     shop, call = await domain.thread("shop"), FakeCall(router, "Attach")
-    await call.write(pb.AttachRequest(hello=pb.Hello(process="old", incarnation=1), births=[pb.Birth(name="old")]))
+    await call.write(pb.AttachRequest(hello=pb.Hello(process="slow", incarnation=1), births=[pb.Birth(name="slow")]))
     await settle()
     call.may_write.clear()
     for _ in range(2):
-        shop.send("old", "note", flags=Flag.DROP_OK)
+        shop.send("slow", "note", flags=Flag.DROP_OK)
         await settle()
+    await call.write(pb.AttachRequest(stopped=True))
     asyncio.get_running_loop().call_later(0.5, call.may_write.set)
 
     assert await router.stop() == pytest.approx(0.5, abs=0.1)

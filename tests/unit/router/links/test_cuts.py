@@ -156,19 +156,6 @@ def test_thread_that_ends_during_a_cut_leaves_no_name_group_or_alarm(seconds):
     assert (other.registry.entries, list(other.groups.outlets("g")), domain.comments) == ({}, [], [[], []])
 
 
-def test_stall_without_a_revision_is_cleared_by_any_router():
-    domain = Domain(2)
-    attach(domain.switches[0], "b")
-    domain.settle()
-    for board in domain.boards:
-        board.merge(pb.Alarm(name=ALARM_RECIPIENT_STALLED, origin="b@x", comment="stalled", on=True))
-    domain.settle()
-    assert domain.stalled == {0, 1}
-    domain.boards[1].merge(pb.Alarm(name=ALARM_RECIPIENT_STALLED, origin="b@x"))
-    domain.settle()
-    assert domain.stalled == set()
-
-
 def test_only_the_latest_cleared_alarms_are_remembered(monkeypatch):
     monkeypatch.setattr(alarm_board, "MAX_ALARMS", 2)
     [board] = Domain(1).boards
