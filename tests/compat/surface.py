@@ -6,6 +6,7 @@ import re
 from argparse import SUPPRESS, ArgumentParser
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from dataclasses import is_dataclass
 from enum import Enum
 from importlib import import_module
 from importlib.metadata import distribution
@@ -17,6 +18,8 @@ from typer.main import get_command
 from compat.python_reference import Entry, reference_entries
 
 OUTSIDE_THE_REFERENCE = (
+    "forebay.client.conduitservice:Slow",
+    "forebay.client:Outcome",
     "forebay.testing.plugin:forebay_services",
     "forebay.testing.plugin:forebay_store",
     "forebay_spark.archive:delete_rows",
@@ -35,11 +38,12 @@ def documented_python_surface(checkout: Path) -> Iterator[str]:
     entries = list(reference_entries(checkout))
     for entry in entries:
         shown = entry.members_and_parameters
-        members = [f"{entry.name}.{each}" for each in shown & _members(resolve_name(entry.name))]
-        for name, *words in map(str.split, python_lines([entry.name, *members])):
-            # A class that only a method creates is listed without parameters.
-            is_shown = name != entry.name or entry.text.startswith("(")
-            yield " ".join([name, *(word for word in words if is_shown and _name_in(word) in {*shown, ""})])
+        names = [entry.name, *(f"{entry.name}.{each}" for each in shown & _members(resolve_name(entry.name)))]
+        # A class that only a method creates is listed without parameters.
+        if inspect.isclass(resolve_name(entry.name)) and entry.text.startswith("(") and shown:
+            names.append(f"{entry.name}()")
+        for name, *words in map(str.split, python_lines(names)):
+            yield " ".join([name, *(word for word in words if _name_in(word) in {*shown, ""})])
     yield from python_lines([*OUTSIDE_THE_REFERENCE, *_types_in_signatures(entries)])
 
 
@@ -53,17 +57,19 @@ def _types_in_signatures(entries: list[Entry]) -> Iterator[str]:
     listed = {entry.name for entry in entries}
     for module in {name.partition(":")[0] for name in listed}:
         exported = {f"{module}:{name}" for name in mentioned.intersection(import_module(module).__all__)}
-        yield from exported - listed
+        yield from (f"{name}()" if is_dataclass(resolve_name(name)) else name for name in exported - listed)
 
 
 def python_lines(names: Iterable[str]) -> Iterator[str]:
-    """Yield each of these names that exists, followed by its parameters."""
+    """Yield each of these names that exists, followed by its parameters. `CLASS()` is a constructor."""
     for name in names:
-        module, _, path = name.partition(":")
+        module, _, path = name.removesuffix("()").partition(":")
         outer, _, member = path.partition(".")
         with suppress(ImportError, AttributeError):
             value = resolve_name(f"{module}:{outer}")
-            if not member:
+            if inspect.isclass(value) and not (member or name.endswith("()")):
+                yield name
+            elif not member:
                 yield f"{name} {_parameters(value)}".strip()
             elif member in _members(value):
                 yield f"{name} {_parameters(getattr(value, member, None))}".strip()
@@ -83,7 +89,9 @@ def _members(value) -> set[str]:
 
 def _assigned_attributes(cls: type) -> Iterator[str]:
     for function in filter(inspect.isfunction, vars(cls).values()):
-        yield from (each.argval for each in dis.get_instructions(function) if each.opname == "STORE_ATTR")
+        yield from (
+            each.argval for each in dis.get_instructions(inspect.unwrap(function)) if each.opname == "STORE_ATTR"
+        )
 
 
 def _parameters(value) -> str:

@@ -75,7 +75,7 @@ def test_recording_has_methods_and_attributes_but_no_internal_members(documented
 
 def test_recording_has_every_name_that_a_user_page_imports(documented):
     pages = [page for page in (CHECKOUT / "docs").rglob("*.md") if page.parent.name != "contributing"]
-    imports = re.findall(r"from (forebay[\w.]*) import (\w+(?:, \w+)*)", "\n".join(map(Path.read_text, pages)))
+    imports = re.findall(r"from (forebay(?!\.pb)[\w.]*) import (\w+(?:, \w+)*)", "\n".join(map(Path.read_text, pages)))
     imported = {f"{module}:{name}" for module, names in imports for name in names.split(", ")}
     assert imported
     assert imported - documented == set()

@@ -207,8 +207,8 @@ async def test_candidate_waits_its_extra_delay_before_taking_a_released_lease(le
 async def test_lease_note_survives_renewals_and_holder_changes(server, lease):
     mine, other = lease(), lease()
     await mine.take("pod-1", 15)
-    server.leases["store-a"]["metadata"]["annotations"] = {NOTE: "a,b"}
+    server.objects["store-a"]["metadata"]["annotations"] = {NOTE: "a,b"}
     assert await mine.renew("pod-1", 15)
     await mine.release("pod-1")
     await other.take("pod-2", 15)
-    assert server.leases["store-a"]["metadata"]["annotations"][NOTE] == "a,b"
+    assert server.objects["store-a"]["metadata"]["annotations"][NOTE] == "a,b"
