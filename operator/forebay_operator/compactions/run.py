@@ -10,10 +10,7 @@ from typing import Any
 DUE, TRIGGER, GENERATION = "forebay.dev/due", "forebay.dev/trigger", "forebay.dev/generation"
 """Annotations from which a run is reconstructed from its Job or SparkApplication."""
 PACK_ONLY = "forebay.dev/pack-only"
-"""The annotation that marks a run which only compresses backlogs, and enforces no age or size limits.
-
-This is a separate annotation, and not a new `Trigger` value, because older operators could not parse such a value.
-"""
+"""The annotation that marks a run which only compresses backlogs, and enforces no age or size limits."""
 
 FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 

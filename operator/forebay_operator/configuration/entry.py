@@ -23,7 +23,7 @@ Labels and annotations are left out. Services do not read them, and editing one 
 OPERATOR_FIELDS = ("clientNamespaces", "serverNames")
 """Spec fields that only the operator uses, and that are left out of the configuration for the pods.
 
-Pods that run an earlier release would not recognize these fields.
+Editing one would otherwise cause a needless new revision.
 """
 
 

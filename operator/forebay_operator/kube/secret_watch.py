@@ -92,7 +92,7 @@ class SecretWatch:
                         "Secrets are polled, because the operator may not watch them",
                         namespace=namespace or "all",
                         problem=str(error),
-                        remedy="add list and watch on secrets to the operator's role, as helm upgrade does",
+                        remedy="set the chart value watchSecrets to true",
                     )
                 await asyncio.sleep(FORBIDDEN_RETRY_SECONDS)
             except KubeError as error:

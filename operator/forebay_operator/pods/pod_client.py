@@ -177,7 +177,7 @@ async def query_added_queues(channel: Channel, earlier: PodView, uids: Sequence[
     which case all queues must be listed again.
     """
     added = await _list_queues(channel, uids) if uids else ()
-    # It has taken over a declared queue, or is of a release that lists all.
+    # It has taken over a declared queue.
     if any(queue.name in earlier.queue_summary.by_name for queue in added):
         return {}
     queues = {"queues": earlier.queues + added, "known_summary": earlier.queue_summary.extended(added)}
@@ -214,7 +214,7 @@ async def query_conduit(channel: Channel) -> dict[str, Any]:
     """Query a conduit node's state, peers and durable subscriptions."""
     stub = ConduitServiceStub(channel)
     details: dict[str, Any] = {"conduit": await stub.GetNode(conduit_pb2.GetNodeRequest(), timeout=STATUS_SECONDS)}
-    # It may have no usable Spill, or be of a release in which `spec.access` can deny this call.
+    # It may have no usable Spill.
     with suppress(AioRpcError):
         found = await stub.ListSubscriptions(conduit_pb2.ListSubscriptionsRequest(), timeout=STATUS_SECONDS)
         details["subscriptions"] = tuple(found.subscriptions)

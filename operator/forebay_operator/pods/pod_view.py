@@ -36,9 +36,9 @@ class PodView:
     revision: int = 0
     """The applied configuration revision; 0 before the first."""
     version: str = ""
-    """The software version, e.g. `0.1.0`."""
-    parts: frozenset[str] | None = None
-    """The names of the configuration parts that the pod has, or None if it does not accept parts."""
+    """The software version, e.g. `1.2.3`."""
+    parts: frozenset[str] = frozenset()
+    """The names of the configuration parts that the pod has."""
     results: tuple[ResourceResult, ...] = ()
     """The result of applying each resource of the pod's current configuration."""
     known_index: ResultIndex | None = field(default=None, compare=False, repr=False)
@@ -175,7 +175,7 @@ def build_view(
         reachable=True,
         revision=status.revision,
         version=status.version,
-        parts=frozenset(status.parts) if status.accepts_parts else None,
+        parts=frozenset(status.parts),
         results=results,
         known_index=index,
         degradations=tuple(

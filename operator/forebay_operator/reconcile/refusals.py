@@ -9,7 +9,6 @@ from forebay_operator.body import Body, name_of
 from forebay_operator.conditions import ResourceIssue
 from forebay_operator.conditions.common import truncate
 from forebay_operator.conditions.workload import is_being_created
-from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import EVENT
 
@@ -63,10 +62,7 @@ async def lasting_delay(kube: KubeClient, pods: Sequence[Body]) -> ResourceIssue
 
 async def _events_of(kube: KubeClient, body: Body) -> list[Body]:
     metadata = body["metadata"]
-    try:
-        return await kube.list_all(EVENT, metadata["namespace"], fields=f"involvedObject.uid={metadata['uid']}")
-    except ForbiddenError:
-        return []  # the Role of an older chart
+    return await kube.list_all(EVENT, metadata["namespace"], fields=f"involvedObject.uid={metadata['uid']}")
 
 
 def _time(event: Body) -> str:

@@ -1,9 +1,8 @@
 """Warns on a new Store or Outfeed about volumes that a deleted one has left behind, e.g. after a rename.
 
-The operator may read a PersistentVolumeClaim by name, but may not list claims, and an upgrade must not require new
-permissions. It therefore keeps its own list of claim names in each namespace, as the owner references of an empty
-Secret. The list has the claim of each service's first pod. Kubernetes removes the reference when a claim is deleted,
-and deletes the Secret when no claim is left.
+The operator may read a PersistentVolumeClaim by name, but may not list claims. It therefore keeps its own list of claim
+names in each namespace, as the owner references of an empty Secret. The list has the claim of each service's first pod.
+Kubernetes removes the reference when a claim is deleted, and deletes the Secret when no claim is left.
 """
 
 from collections.abc import Iterable, Sequence

@@ -80,7 +80,7 @@ def valkey_secret(
     names = SpillNames.of(spill)
     url = names.url(transport, password)
     if certificates and transport is Transport.TLS:
-        # The URL includes the CAs, so that it is all that a service, job or command needs, even in an earlier release.
+        # The URL includes the CAs, so that it is all that a service, job or command needs.
         url += f"?ssl_ca_data={quote(certificates.authorities)}"
     data = {
         URL: url.encode(),

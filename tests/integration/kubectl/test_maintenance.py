@@ -106,7 +106,7 @@ async def test_edits_outlast_a_reconciliation_and_can_be_undone(site, namespace)
     await namespace.status("Spill", "main", services=gone)
     await namespace.status("ConduitNode", "press", observedGeneration=1, conditions=[condition("Paused")])
     await add_stateful_set(namespace)
-    # An earlier manual told users to do this.
+    # A user may have set the annotation by hand.
     site.kubectl("annotate", "conduitnode/press", f"{annotations.PAUSED}=true")
     for command in "stop conduitnode/press", "suspend compaction/merge", "pause compaction/merge":
         await site.run(*command.split())

@@ -1,5 +1,6 @@
 """The operator's in-memory harness with a Compaction and a fake Spark operator."""
 
+from forebay.util.spill_usage import SpillUsage
 from forebay_operator.kube.kinds import COMPACTION, SPARK_APPLICATION
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth
@@ -22,7 +23,11 @@ class CompactionHarness(OperatorHarness):
     def restart(self) -> None:
         super().restart()
         self.reconciler.compactions._views = lambda *_: [
-            PodView("hub-outfeed-0", packable_bytes=self.backlog_bytes, spill_usage=self.usage)
+            PodView(
+                "hub-outfeed-0",
+                packable_bytes=self.backlog_bytes,
+                spill_usage=self.usage or SpillUsage(packable_bytes=self.backlog_bytes),
+            )
         ]
 
     async def begin(self) -> None:

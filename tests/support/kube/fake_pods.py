@@ -28,8 +28,7 @@ class FakeService:
     """The `GetShovelResponse` that a Shovel reports."""
     degradations: tuple = ()
     version: str = "0.1.0"
-    parts: ReceivedParts | None = field(default_factory=ReceivedParts)
-    """None for a release that accepts no parts."""
+    parts: ReceivedParts = field(default_factory=ReceivedParts)
     received_bytes: int = 0
     """Of the parts in the last call."""
 
@@ -41,7 +40,7 @@ class FakeService:
         details = {"members": self.members, "queues": self.queues, "shovel": self.shovel}
         details["subscriptions"] = self.subscriptions
         details["degradations"] = self.degradations
-        details["parts"] = self.parts and frozenset(self.parts.by_name)
+        details["parts"] = frozenset(self.parts.by_name)
         return PodView(self.name, True, True, revision=revision, version=self.version, results=results, **details)
 
     async def apply(self, document: ConfigDocument, parts=(), known=()) -> PodView:

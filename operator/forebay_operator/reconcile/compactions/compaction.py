@@ -267,7 +267,7 @@ class CompactionReconciler:
         try:
             await self._context.objects.ensure(spark_policy(compaction, self._context.settings), depth)
         except NameTakenError:
-            # Runs without credentials had no NetworkPolicy before 0.8.0, so users may have created one with this name.
+            # A user's own policy may have this name. Only runs with credentials depend on the operator's.
             if has_credentials(compaction.spec):
                 raise
 

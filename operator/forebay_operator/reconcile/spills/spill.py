@@ -14,8 +14,7 @@ from forebay_operator.certificates import certificates_in, renewed
 from forebay_operator.conditions import ResourceIssue, Workload, is_paused, paused_status, spill_status, with_warnings
 from forebay_operator.conditions.spill import largest_backlogs, spill_outage
 from forebay_operator.configuration import secret_texts
-from forebay_operator.errors import ForbiddenError, MissingError
-from forebay_operator.kube import Kind
+from forebay_operator.errors import MissingError
 from forebay_operator.kube.kinds import ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SPILL
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth, Key
@@ -103,28 +102,13 @@ class SpillReconciler:
             await self._run_valkey(spill, observed, depth)
             name = SpillNames.of(spill).valkey
             observed.workload = await read_workload(self._context, spill, "valkey", name)
-        found = [body for kind in USERS for body in await self._users(kind, key, observed)]
+        found = [body for kind in USERS for body in await self._context.kube.list_all(kind, key.namespace)]
         users = [service_entry(body) for body in found if referenced_name(body, "spillRef") == key.name]
         known = {service["uid"] for service in observed.services}
         observed.services += [user for user in users if user["uid"] not in known]
         alive = {str(body["metadata"]["uid"]) for body in found}
         observed.services = await self._purger.purge(spill, key, observed.services, alive)
         await self._check_url(spill, depth)
-
-    async def _users(self, kind: Kind, key: Key, observed: ObservedSpill) -> list[Body]:
-        """List the services of one kind in the Spill's namespace, as the possible users of the Spill.
-
-        If the operator may not list that kind, the result is empty. For Outfeeds, and for a kind that the Spill has
-        recorded as a user, `ForbiddenError` is raised instead.
-        """
-        try:
-            return await self._context.kube.list_all(kind, key.namespace)
-        except ForbiddenError:
-            # An older chart grants no permission for kinds that it does not define. But a recorded service must
-            # never be mistaken for a deleted one.
-            if kind is OUTFEED or any(service["kind"] == kind.kind for service in observed.services):
-                raise
-            return []
 
     async def _run_valkey(self, spill: Spill, observed: ObservedSpill, depth: Depth) -> None:
         context, names = self._context, SpillNames.of(spill)

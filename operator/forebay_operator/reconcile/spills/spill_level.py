@@ -35,8 +35,7 @@ def reducible_bytes(views: Sequence["PodView"], limits: SpillLimits | None, *, h
 
 
 def _sizes(view: "PodView", limits: SpillLimits | None, has_new_entries: bool) -> Iterator[int]:
-    # The entries of an older service, which reports no usage, may always be new.
-    if has_new_entries or view.spill_usage is None:
+    if has_new_entries:
         yield view.packable_bytes
     if limits:
         yield from (

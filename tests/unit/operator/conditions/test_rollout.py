@@ -72,28 +72,11 @@ def test_rollout_replaces_mirrors_one_at_a_time_and_the_primary_last(members, or
 
 @pytest.mark.parametrize("members", [(0, 1, 2), (1, 2, 0), (2, 0, 1)])
 def test_mirror_that_is_replaced_last_takes_over(members):
-    """A primary of 0.5.0 omits removals, so that mirror has missed the fewest."""
     [first] = deleted(workload(), views(*members))
     [last] = set(members[1:]) - {first}
     names = tuple(f"s-{ordinal}" for ordinal in (members[0], first, last))
     mirrors = [ReplicaStatus(name=name, state={"cluster": "cluster"}) for name in names[1:]]
     assert decide(LeaseState("", 1, "cluster", names), mirrors, names).eligible[0] == f"s-{last}"
-
-
-@pytest.mark.parametrize(
-    ("version", "listener", "first"),
-    [("0.3.0", "mqtt", 0), ("0.3.0", "mqtts", 0), ("0.3.0", "amqp", 2), ("0.4.0", "mqtt", 2)],
-)
-def test_primary_that_would_publish_the_wills_of_a_mirrors_clients_is_replaced_first(version, listener, first):
-    store = STORE | {"spec": {"listeners": {listener: {}}}}
-    answers = [replace(view, version=version) for view in views(0, 1, 2)]
-    assert rollout_step(store, workload(), answers, NOW).delete == [pod(first)]
-
-
-def test_primary_that_is_replaced_first_waits_until_the_mirrors_are_in_sync():
-    store = STORE | {"spec": {"listeners": {"mqtt": {}}}}
-    answers = [replace(view, version="0.3.0") for view in views(1, 2)]
-    assert not rollout_step(store, workload(pod(0, "new"), pod(1), pod(2)), answers, NOW).delete
 
 
 @pytest.mark.parametrize("unmanaged", [workload(observed=1), workload(strategy="RollingUpdate"), Workload()])

@@ -8,7 +8,7 @@ from forebay.runtime.config.document import decode
 from forebay_operator.configuration import (
     compose,
 )
-from forebay_operator.configuration.encoding import MAX_DOCUMENT_BYTES, Encoding, PartSupport, encoded, remedy
+from forebay_operator.configuration.encoding import MAX_DOCUMENT_BYTES, Encoding, encoded, remedy
 from support.common.manifests import (
     announcer,
     conduitnode,
@@ -44,11 +44,11 @@ def composed(*peerfeeds, spill=SPILL, targets=(), secrets=()):
 
 
 def whole(composition):
-    return encoded(composition, PartSupport.NONE, Encoding())
+    return encoded(composition, Encoding(), may_split=False)
 
 
 def problem_of(composition):
-    return whole(composition).excess and remedy(composition, PartSupport.NONE)
+    return whole(composition).excess and remedy(composition)
 
 
 def names(composition):
@@ -211,11 +211,11 @@ def test_invalid_queue_is_included_in_the_config_unchanged():
 
 
 @pytest.mark.slow
-def test_oversized_config_of_a_store_with_old_pods_suggests_upgrading_them():
+def test_oversized_store_config_suggests_several_stores():
     rng = random.Random(7)
     queues = [storequeue(f"q{number}", bindings=[rng.randbytes(100).hex() for _ in range(200)]) for number in range(60)]
     problem = problem_of(compose_store(store(), queues))
-    assert problem.endswith("upgrade all pods of the Store, which raises the limit")
+    assert problem.endswith("divide the queues, users and devices among several Stores")
 
 
 def test_config_document_orders_spill_announcer_and_forwarders():

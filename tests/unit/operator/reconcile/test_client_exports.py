@@ -95,6 +95,16 @@ async def test_restarted_operator_withholds_a_copy_until_it_has_reconciled_the_o
 
 
 @slow
+async def test_existing_copy_is_renewed_while_a_new_one_would_be_withheld(env):
+    await applied(env, store(), router(**TILL))
+    before = env.kube.get(SECRET, COPY, "shop")["data"]
+    env.clock.advance(61 * DAY)
+    env.restart()
+    await env.reconciler.reconcile(CHAT, Depth.VERIFY)
+    assert before != env.kube.get(SECRET, COPY, "shop")["data"] == env.kube.get(SECRET, ORIGINAL)["data"]
+
+
+@slow
 async def test_unreachable_service_does_not_delay_a_new_name(env):
     await applied(env, store())
     env.service("shop", "store").reachable = False
@@ -208,23 +218,6 @@ async def test_failing_or_silent_namespace_blocks_no_other_and_recovers(env, mon
     env.kube.create = create
     await env.verify()
     assert (len(copies(env)), env.condition(ROUTER, "chat", "Degraded")[0]) == (2, "False")
-
-
-@slow
-async def test_service_of_an_old_release_withholds_a_new_copy_but_no_renewal(env):
-    async def pin(version):
-        env.service("shop", "store").version = version
-        await env.verify()
-        await env.verify()
-
-    await applied(env, store(image="forebay:pinned"), router(**TILL))
-    await pin("0.4.0")
-    assert copies(env) == set()
-    await pin("0.8.0")
-    await pin("0.4.0")
-    env.clock.advance(61 * DAY)
-    await env.verify()
-    assert env.kube.get(SECRET, COPY, "shop")["data"] == env.kube.get(SECRET, ORIGINAL)["data"]
 
 
 @slow

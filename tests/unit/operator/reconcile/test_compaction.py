@@ -196,6 +196,7 @@ async def test_size_threshold_starts_a_run_at_most_once_per_gap(env):
     assert len(env.runs()) == 1
     assert env.status["lastRun"]["trigger"] == "Threshold"
     await env.finish()
+    env.backlog_bytes *= 2
     await env.wait(3500)
     assert len(env.runs()) == 1
     await env.wait(3600)

@@ -338,7 +338,7 @@ async def test_a_run_waits_for_every_store_and_its_access_rules(env):
 
 
 @pytest.mark.slow
-async def test_an_archive_without_the_new_fields_gets_the_arguments_that_a_released_image_accepts(env):
+async def test_an_archive_that_is_not_continuous_gets_only_the_arguments_that_its_spec_sets(env):
     env.compact(**SPEC, archive={"queues": ["orders"], "fileSize": "64MiB", "allowDataLoss": True})
     await env.settle()
     assert env.kube.get(SPARK_APPLICATION, "nightly-1-202611280000")["spec"]["arguments"] == [

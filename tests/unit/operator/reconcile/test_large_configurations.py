@@ -9,11 +9,9 @@ from forebay.api.password_file import parse_password_file
 from forebay.hosting.pod import read_document
 from forebay.runtime.config import parts
 from forebay_operator.configuration import encoding, placement
-from forebay_operator.kube.kinds import POD, SECRET, STATEFUL_SET, STORE, STORE_QUEUE, STORE_USER
-from forebay_operator.pods import PodView
+from forebay_operator.kube.kinds import SECRET, STATEFUL_SET, STORE, STORE_QUEUE, STORE_USER
 from forebay_operator.reconcile.secret_store import secret_bytes
 from support.common.eventually import eventually
-from support.kube.fake_pods import FakeService
 from support.kube.operator_harness import OperatorHarness, resource, secret, store, storequeue
 
 CONFIG = "shop-store-config"
@@ -143,35 +141,6 @@ async def test_fleet_that_does_not_fit_fails_alone_and_still_loses_devices(env):
     assert env.ready(STORE_USER, "meters") == ("False", "ConfigurationTooLarge")
     assert env.ready(STORE_QUEUE, "new")[0] == env.ready(STORE, "shop")[0] == "True"
     assert env.condition(STORE, "shop", "Degraded") == ("True", "ConfigurationTooLarge")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("lacks", ["support", "volume"])
-async def test_configuration_stays_one_document_until_an_old_pod_is_replaced(env, lacks):
-    if lacks == "support":
-        env.pod.parts = None
-    else:
-        env.kube.get(POD, "shop-store-0")["spec"]["volumes"] = []
-    await env.applied(password_file("ovens", numbered("o", 50)), password_file("meters", numbered("m", 500)))
-    assert set(env.kube.get(SECRET, CONFIG)["data"]) == {"revision", "document"}
-    assert (len(env.devices("ovens")), len(env.devices("meters"))) == (50, 1)
-    env.delete(POD, "shop-store-0")
-    await env.applied()
-    assert len(env.devices("meters")) == 500
-
-
-@pytest.mark.slow
-async def test_downgraded_store_that_cannot_start_gets_one_document_once_that_fits(env, monkeypatch):
-    async def crashing(client, **_):
-        return PodView(client.name, problem="connection refused")
-
-    await env.applied(password_file("meters", numbered("m", 500)))
-    await env.applied(store(image="forebay:0.4.0"))
-    monkeypatch.setattr(FakeService, "view", crashing)
-    env.delete(POD, "shop-store-0")
-    await env.applied()
-    await env.applied(password_file("meters", numbered("m", 50)))
-    assert set(env.kube.get(SECRET, CONFIG)["data"]) == {"revision", "document"}
 
 
 async def test_paused_store_loses_devices_and_gains_none(env):

@@ -213,23 +213,10 @@ async def test_spill_reports_a_missing_secret_until_it_is_created(env):
     assert env.ready(OUTFEED, "hub")[0] == "True"
 
 
-def forbid(env, kind):
-    env.kube.fail("list", kind, ForbiddenError, 403)
-
-
-@pytest.mark.slow
-async def test_spill_stays_ready_without_permission_to_list_announcers(managed):
-    forbid(managed, ANNOUNCER)
-    managed.queue.put(MAIN, Depth.VERIFY)
-    await managed.settle()
-    assert managed.ready(SPILL, "main")[0] == "True"
-    assert services(managed) == ["hub"]
-
-
 async def test_known_announcer_is_not_purged_when_listing_is_forbidden(managed):
     managed.apply(announcer(spillRef={"name": "main"}))
     await managed.settle()
-    forbid(managed, ANNOUNCER)
+    managed.kube.fail("list", ANNOUNCER, ForbiddenError, 403)
     managed.queue.put(MAIN, Depth.VERIFY)
     with pytest.raises(ForbiddenError):
         await managed.settle()

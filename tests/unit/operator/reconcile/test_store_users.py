@@ -9,10 +9,9 @@ import pytest
 from forebay.api.password_file import parse_password_file
 from forebay_operator.configuration import secret_texts
 from forebay_operator.kube.kinds import SECRET, STORE, STORE_EXCHANGE, STORE_USER
-from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secrets import secret_cache
 from forebay_operator.reconcile.secrets.user_secrets import MAX_AGE
-from support.kube.operator_harness import SHOP, resource, secret, store, storequeue
+from support.kube.operator_harness import resource, secret, store, storequeue
 
 
 def user(name):
@@ -232,20 +231,6 @@ async def test_removing_password_from_replaces_the_password(deployed):
     await deployed.verify()
     [keys] = deployed.service("shop", "store").document.secrets.values()
     assert keys["FOREBAY_PASSWORD"].reveal() == connection(deployed, "app-storeuser")["FOREBAY_PASSWORD"] != "one"
-
-
-async def test_new_certificate_waits_for_the_upgrade_of_a_pinned_service(deployed):
-    deployed.apply(store("old", image="forebay:pinned"), resource("StoreUser", "web", storeRef={"name": "shop"}))
-    await deployed.settle()
-    await deployed.verify()
-    first = connection(deployed, "web-storeuser")
-    assert ("tls.crt" in first, deployed.ready(STORE_USER, "web")) == (False, ("False", "SecretNotWritten"))
-    assert "tls.crt" in connection(deployed, "app-storeuser")
-    deployed.service("old", "store").version = "0.3.0"
-    await deployed.reconciler.reconcile(SHOP._replace(name="old"), Depth.OBSERVE)
-    await deployed.verify()
-    assert connection(deployed, "web-storeuser").items() > first.items()
-    assert deployed.ready(STORE_USER, "web") == ("True", "Applied")
 
 
 async def test_tls_secret_needs_no_authority(harness):
