@@ -45,6 +45,11 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end -}}
 {{- end -}}
 
+{{/* Not empty if the release creates the ClusterRoles for users. */}}
+{{- define "forebay.hasUserRoles" -}}
+{{- if ternary .Values.userRoles .Values.crds.enabled (kindIs "bool" .Values.userRoles) }}true{{ end -}}
+{{- end -}}
+
 {{/* The service account of Spark drivers. Each namespace belongs to one release. */}}
 {{- define "forebay.sparkAccount" -}}
 {{- .Values.spark.serviceAccount | default (printf "%s-spark" (include "forebay.fullname" .)) -}}

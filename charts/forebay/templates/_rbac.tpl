@@ -65,7 +65,7 @@
   verbs: [delete]
 - apiGroups: [""]
   resources: [secrets]
-  {{- if (include "forebay.privilegedParts" . | fromJson).watchSecrets }}
+  {{- if ne (toString .Values.watchSecrets) "false" }}
   # It lists and watches only their metadata, which RBAC cannot express.
   verbs: [get, list, watch, create, patch, delete]
   {{- else }}

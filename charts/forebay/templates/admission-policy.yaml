@@ -1,5 +1,5 @@
 {{/* Makes `kubectl apply` show the warnings of `forebay validate`. Like the user roles, it serves the whole cluster. */}}
-{{- if (include "forebay.privilegedParts" . | fromJson).applyWarnings }}
+{{- if ternary .Values.applyWarnings (include "forebay.hasUserRoles" .) (kindIs "bool" .Values.applyWarnings) }}
 {{- $name := include "forebay.globalName" . | replace ":" "." }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy

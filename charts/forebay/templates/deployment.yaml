@@ -18,17 +18,7 @@ spec:
   replicas: 1
   # Two operators that do not elect a leader would work against each other.
   strategy:
-    {{- $live := lookup "apps/v1" "Deployment" .Release.Namespace (include "forebay.fullname" .) }}
-    {{- if eq (dig "spec" "strategy" "rollingUpdate" "maxSurge" "" $live | toString) "25%" }}
-    # An earlier chart left these fields to the API server's defaults, so Helm cannot remove them. This upgrade takes
-    # them over and still stops the old pods first; the next one switches to Recreate.
-    type: RollingUpdate
-    rollingUpdate:
-      maxSurge: 0
-      maxUnavailable: 1
-    {{- else }}
     type: Recreate
-    {{- end }}
   {{- end }}
   revisionHistoryLimit: 3
   selector:

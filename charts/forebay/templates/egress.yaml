@@ -1,4 +1,3 @@
-{{/* An upgrade with --reuse-values lacks the values that its former chart did not have. */}}
 {{- $egress := .Values.networkPolicy.egress | default dict }}
 {{- if $egress.enabled }}
 {{- range $namespace := (include "forebay.liveNamespaces" . | fromJson).names }}

@@ -5,8 +5,6 @@ metadata:
   namespace: {{ .Release.Namespace }}
   labels:
     {{- include "forebay.labels" . | nindent 4 }}
-  annotations:
-    forebay.dev/privileged-parts: {{ include "forebay.privilegedParts" . | quote }}
 data:
   settings.yaml: |
     {{- include "forebay.settings" . | nindent 4 }}

@@ -1,5 +1,5 @@
 {{/* Roles for people. None may write a status, which the operator trusts. */}}
-{{- if ternary .Values.userRoles .Values.crds.enabled (kindIs "bool" .Values.userRoles) }}
+{{- if include "forebay.hasUserRoles" . }}
 {{- $all := list }}
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
 {{- $all = append $all (base $path | splitList "." | first) }}

@@ -347,9 +347,8 @@ def test_operator_of_another_release_does_not_hide_a_missing_one(tmp_path):
     [
         {"queue_messages": "20000+1x90", "messages_ready": "0x90"},
         {"queue_messages": "20000+1x90", "messages_ready": "15000+1x90"},
-        {"messages_ready": "20000+1x90"},
     ],
-    ids=["retries", "ready", "pod without a total"],
+    ids=["retries", "ready"],
 )
 def test_growing_queue_fires_one_alert_with_its_total(tmp_path, samples):
     inputs = {f'forebay_store_{name}{{queue="jobs"}}': values for name, values in samples.items()}

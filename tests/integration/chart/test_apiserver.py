@@ -1,7 +1,6 @@
 """A real API server accepts the chart, and Helm can install, upgrade, uninstall and reinstall it."""
 
 import json
-import re
 import subprocess
 from base64 import b64decode
 from functools import partial
@@ -9,17 +8,15 @@ from functools import partial
 import pytest
 import yaml
 
-from compat.released_code import older_release
 from forebay_operator.permissions import Scope
 from integration.chart.samples import each_sample_long_except, rendered
 from support.common.eventually import eventually
-from support.common.releases import FIRST_RELEASE, LAST_RELEASE
+from support.common.releases import LAST_RELEASE
 from support.kube.access import OLDEST_PROGRAMS, as_stream
 from support.kube.apiserver import CRDS
 from support.kube.chart_crds import charts_with_one_crd, has_current_schema, without_crds
 from support.kube.client import KubeClient
 from support.kube.helm_chart import CHART, HelmError, chart_of, helm, of_kind, only, render
-from support.kube.operator_namespace import resource
 from support.kube.roles import permissions, used
 
 pytestmark = pytest.mark.slow
@@ -115,31 +112,6 @@ def test_leader_election_can_be_turned_on_and_off(apiserver, namespace, release)
     assert not apiserver.admin.get("poddisruptionbudgets", "-n", namespace)["items"]
 
 
-@older_release
-def test_upgrade_from_0_3_0_stops_while_amqp_queues_may_hold_transient_messages(
-    apiserver, namespace, release, tmp_path
-):
-    def add_queue(name, store, messages, **spec):
-        apiserver.admin.apply(resource("StoreQueue", name, storeRef={"name": store}, **spec), namespace=namespace)
-        patch = json.dumps({"status": {"ready": messages}})
-        apiserver.admin.kubectl(
-            "patch", "storequeue", name, "-n", namespace, "--subresource=status", "--type=merge", "-p", patch
-        )
-
-    release("install", chart_of("0.3.0", tmp_path), "--set=crds.enabled=false")
-    apiserver.admin.apply(resource("Store", "broker", listeners={"amqp": {}}), namespace=namespace)
-    apiserver.admin.apply(resource("Store", "plain"), namespace=namespace)
-    add_queue("orders", "broker", 7)
-    add_queue("empty", "broker", 0)
-    add_queue("scratch", "broker", 7, durable=False)
-    add_queue("jobs", "plain", 7)
-    with pytest.raises(HelmError, match=f"quorum queues: {namespace}/orders. Drain them"):
-        release("upgrade", *without_crds())
-    release("upgrade", *without_crds(), "--set=allowTransientLoss=true")
-    release("upgrade", *without_crds())
-    apiserver.admin.kubectl("delete", "stores,storequeues", "--all", "-n", namespace)
-
-
 def apply_server_side(apiserver, manifests):
     """Apply the Deployment of `manifests` as Helm 4 does, whichever Helm the tests use; return its strategy."""
     body = only([each for each in yaml.safe_load_all(manifests) if each], "Deployment")
@@ -151,10 +123,10 @@ def apply_server_side(apiserver, manifests):
 def deploy(apiserver, namespace, release):
     """Render the chart against the cluster and apply its Deployment server-side; return the strategy."""
 
-    def run(*, elected, edit=lambda manifests: manifests):
+    def run(*, elected):
         options = ("--dry-run=server", "--set", f"leaderElection.enabled={json.dumps(elected)}")
         manifests = release("template", *without_crds(), "--show-only", "templates/deployment.yaml", *options)
-        return apply_server_side(apiserver, edit(manifests))
+        return apply_server_side(apiserver, manifests)
 
     yield run
     apiserver.admin.kubectl("delete", "deployment", "it-forebay", "-n", namespace, "--ignore-not-found")
@@ -162,14 +134,6 @@ def deploy(apiserver, namespace, release):
 
 def test_leader_election_can_be_turned_off_with_server_side_apply(deploy):
     assert deploy(elected=True)["type"] == "RollingUpdate"
-    assert deploy(elected=False) == {"type": "Recreate"}
-
-
-@pytest.mark.long("a further way to turn leader election off")
-def test_leader_election_can_be_turned_off_where_an_earlier_chart_left_the_default_strategy(deploy):
-    defaulted = deploy(elected=True, edit=partial(re.sub, r" +(rollingUpdate|maxSurge|maxUnavailable):.*\n", ""))
-    assert defaulted["rollingUpdate"]["maxSurge"] == "25%"
-    assert deploy(elected=False)["rollingUpdate"] == {"maxSurge": 0, "maxUnavailable": 1}
     assert deploy(elected=False) == {"type": "Recreate"}
 
 
@@ -218,55 +182,7 @@ def test_resource_of_the_last_release_outlasts_upgrade_rollback_and_uninstall(ap
     apiserver.admin.kubectl("delete", "spill/kept", "-n", namespace)
 
 
-@older_release
-async def test_rollback_erases_newer_fields_until_the_manifests_are_applied_again(
-    apiserver, namespace, release, tmp_path
-):
-    old, new = charts_with_one_crd("compactions.forebay.dev", "0.6.0", tmp_path)
-    target = {"kind": "Spill", "name": "main"}
-    manifest = json.dumps(resource("Compaction", "pack", job="compact-spill", targetRef=target, keepMessageIds=True))
-    kubectl = partial(apiserver.admin.kubectl, "-n", namespace)
-    environment = {"KUBECONFIG": str(apiserver.kubeconfig), "HOME": str(apiserver.directory)}
-    team = partial(helm, "--namespace", namespace, environment=environment)
-    team_chart = tmp_path / "team"
-    (team_chart / "templates").mkdir(parents=True)
-    (team_chart / "Chart.yaml").write_text("{apiVersion: v2, name: team, version: 1.0.0}")
-    (team_chart / "templates" / "helm.yaml").write_text(manifest.replace('"pack"', '"helm"'))
-
-    def has_field(name):
-        return apiserver.admin.get("compaction", name, "-n", namespace)["spec"].get("keepMessageIds")
-
-    def is_accepted():
-        created = kubectl("apply", "--dry-run=server", "--validate=false", "-o", "json", "-f", "-", stdin=manifest)
-        return json.loads(created)["spec"].get("keepMessageIds")
-
-    release("install", old, *ADOPT, "--set=userRoles=false")
-    release("upgrade", new, *ADOPT, "--set=userRoles=false")
-    await eventually(is_accepted, every=0.5)
-    kubectl("apply", "-f", "-", stdin=manifest)
-    team("install", "team", team_chart, "--disable-openapi-validation")
-    assert has_field("pack")
-    assert has_field("helm")
-
-    release("rollback", 1)
-    await eventually(lambda: not has_field("pack"), every=0.5)
-    # As the operator does. Any write stores the resource without the field.
-    patch = '-p={"status":{"observedGeneration":1}}'
-    kubectl("patch", "compaction", "pack", "helm", "--subresource=status", "--type=merge", patch)
-
-    release("rollback", 2)
-    await eventually(is_accepted, every=0.5)
-    assert not has_field("pack")
-    assert not has_field("helm")
-    kubectl("apply", "-f", "-", stdin=manifest)
-    kubectl("apply", "-f", "-", stdin=team("get", "manifest", "team"))
-    assert has_field("pack")
-    assert has_field("helm")
-    team("uninstall", "team")
-    kubectl("delete", "compaction/pack")
-
-
-@older_release
+@pytest.mark.long("installs all CRDs three times")
 async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_their_resources(
     apiserver, namespace, release, tmp_path
 ):
@@ -274,7 +190,7 @@ async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_thei
     admin = apiserver.admin
     # Helm has to create this one, and adopts the others.
     admin.kubectl("delete", "crd", "storeusers.forebay.dev")
-    release("install", chart_of(FIRST_RELEASE, tmp_path), "--take-ownership")
+    release("install", chart_of(LAST_RELEASE, tmp_path), *ADOPT)
     admin.apply(SPILL, namespace=namespace)
     uid = admin.get("spill", "kept", "-n", namespace)["metadata"]["uid"]
     assert not has_current_schema(apiserver, "spills.forebay.dev")

@@ -1,19 +1,20 @@
-"""An upgrade needs no right that the installation did not need, and keeps the optional parts that a release has."""
+"""The parts that need further rights depend only on the values, in an installation and in an upgrade."""
 
 from functools import partial
 
 import pytest
 
-from compat.released_code import older_release
+from support.common.releases import LAST_RELEASE
 from support.kube.chart_crds import without_crds
 from support.kube.helm_chart import HelmError, chart_of, helm
 from support.kube.roles import permissions, roles
 
 pytestmark = pytest.mark.slow
 
-WITHOUT_PARTS, WITH_PARTS = "0.5.0", "0.6.0"
 VALUES = "--set=crds.enabled=false,userRoles=true"
 BOTH = {"applyWarnings", "watchSecrets"}
+NEITHER = "--set=applyWarnings=false,watchSecrets=false"
+REUSE = "--reset-then-reuse-values"
 RBAC = "rbac.authorization.k8s.io"
 CHART_GROUPS = ["apps", "batch", "policy", "networking.k8s.io", "coordination.k8s.io", "monitoring.coreos.com"]
 CORE = ["configmaps", "events", "persistentvolumeclaims", "pods", "serviceaccounts", "services"]
@@ -68,32 +69,31 @@ def as_installer(apiserver):
     apiserver.admin.kubectl("delete", "clusterrolebinding/installer", "clusterrole/installer")
 
 
-@older_release
-def test_account_that_installed_0_5_0_can_upgrade_repeatedly(release, as_installer, tmp_path):
-    release.install(chart_of(WITHOUT_PARTS, tmp_path), as_installer)
-    release.upgrade(as_installer, "--reset-then-reuse-values")
-    release.upgrade(as_installer)
+def test_default_installation_of_the_last_release_keeps_both_parts(release, tmp_path):
+    release.install(chart_of(LAST_RELEASE, tmp_path))
+    release.upgrade(REUSE)
+    assert release.parts() == BOTH
+
+
+def test_account_without_the_rights_keeps_upgrading_once_it_has_turned_both_parts_off(release, as_installer, tmp_path):
+    old = chart_of(LAST_RELEASE, tmp_path)
+    release.install(old, as_installer, NEITHER)
+    # The release now has neither the parts nor values for them.
+    release.helm("upgrade", "it", old, VALUES, "--disable-openapi-validation", as_installer, "--reset-values")
     assert release.parts() == set()
 
-    for part in sorted(BOTH):
+    for options in ([], ["--set=applyWarnings=false"], ["--set=watchSecrets=false"]):
         with pytest.raises(HelmError, match="forbidden"):
-            release.upgrade(as_installer, f"--set={part}=true")
-    release.upgrade("--set=applyWarnings=true,watchSecrets=true")
-    assert release.parts() == BOTH
+            release.upgrade(as_installer, REUSE, *options)
+    release.upgrade(as_installer, REUSE, NEITHER)
+    release.upgrade(as_installer, REUSE)
+    assert release.parts() == set()
 
 
-@older_release
-def test_upgrade_from_0_6_0_keeps_both_parts(release, tmp_path):
-    release.install(chart_of(WITH_PARTS, tmp_path))
-    release.upgrade("--reset-then-reuse-values")
-    assert release.parts() == BOTH
-
-
-def test_installation_gets_both_parts_and_only_a_value_changes_them(release):
-    release.install(without_crds()[0])
-    release.upgrade()
-    assert release.parts() == BOTH
-
-    release.upgrade("--set=applyWarnings=false")
+def test_upgrade_gives_the_same_parts_as_an_installation(release):
+    release.install(without_crds()[0], NEITHER)
+    assert release.parts() == set()
     release.upgrade("--reset-values")
+    assert release.parts() == BOTH
+    release.upgrade("--set=applyWarnings=false,watchSecrets=null")
     assert release.parts() == {"watchSecrets"}
