@@ -14,7 +14,7 @@ PREFIXES = {
     "services/pyproject.toml": r'^version = "',
     "services/forebay/__init__.py": r'^__version__ = "',
     "services/forebay/util/mixed_installation.py": r'^VERSION = "',
-    "spark/pyproject.toml": r'^version = "',
+    "spark/pyproject.toml": r'^version = "|"forebay-client==',
     "uv.lock": r'^name = "forebay"\nversion = "',
     "charts/forebay/Chart.yaml": r'^version: |^appVersion: "',
     "docs/operations/compaction.md": IMAGE,

@@ -8,6 +8,7 @@ from compat.released_code import extract
 from package.shell import PROGRAMS, PYTEST, Shell, project
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
+from support.common.releases import LAST_RELEASE
 
 pytestmark = pytest.mark.timeout(900)
 PROJECT = CHECKOUT / "services"
@@ -89,7 +90,7 @@ def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, 
 
 @pytest.mark.long("a further installation")
 def test_command_names_an_older_client_package_only_if_that_has_replaced_its_files(installed, wheel, tmp_path):
-    older = extract("0.6.0", tmp_path / "older", "services") / "services"
+    older = extract(LAST_RELEASE, tmp_path / "older", "services") / "services"
     reinstall = f"uv pip install --no-deps --reinstall {wheel}"
     try:
         installed(f"uv pip install --no-deps {older}")

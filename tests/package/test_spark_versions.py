@@ -33,7 +33,6 @@ def test_an_existing_pyspark_is_kept_and_works_with_light_executors(installed, t
     shell(f"uv pip install --no-deps {UNCOMPRESSED} pyspark=={VERSION}", timeout=LONG_TIMEOUT)
     shell(f'uv pip install {UNCOMPRESSED} "{wheel}[spark]"', timeout=LONG_TIMEOUT)
     python = install_executor(shell, client_wheel)
-    shell("uv pip uninstall --python executor deltalake obstore")  # as release 0.6.0 installed it
     (tmp_path / "store").mkdir()
     server = StoreServer(tmp_path / "store")
     server.queue("orders")

@@ -90,9 +90,13 @@ def test_the_light_packages_have_and_require_all_that_tasks_sources_and_table_ca
     assert files == [file for file in shipped if not any(map(file.is_relative_to, build["exclude"]))]
 
 
-def test_only_the_table_source_needs_libraries_that_executors_of_release_0_6_lack():
+def test_tasks_start_without_importing_the_libraries_of_the_table_source():
     _, libraries = follow(TASKS, with_functions=False)
     assert libraries <= {"pyspark", "grpcio", "protobuf", "msgspec", "numpy", "pyarrow"}
+
+
+def test_executors_need_the_client_of_their_own_version():
+    assert requirements("spark")["forebay-client"] == f"forebay-client=={project('spark')['project']['version']}"
 
 
 def test_executors_need_the_same_versions_as_the_driver():
