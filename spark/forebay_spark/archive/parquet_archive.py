@@ -40,6 +40,7 @@ from forebay_spark.archive.progress import (
 from forebay_spark.archive.sources import Source
 from forebay_spark.archive.table import LOG, is_table
 from forebay_spark.archive.tasks import MergeTask
+from forebay_spark.archive.upgrades import after_unrecorded_batch, may_have_unrecorded_batch
 from forebay_spark.storage import ConflictError
 
 
@@ -115,10 +116,9 @@ class ParquetLedger:
         if self.progress.converted:
             return
         self._check_not_newer(found)
-        if stored and not stored.revision:
-            # An earlier release moved files before it recorded them. Their batch number is not used again.
+        if stored and may_have_unrecorded_batch(stored):
             self._delete_leftovers(found)
-            self._record(replace(stored, batch=stored.batch + 1))
+            self._record(after_unrecorded_batch(stored))
         else:
             self._record(self.progress)
             if self.progress.moves:
@@ -200,7 +200,7 @@ class ParquetLedger:
     def _check_not_newer(self, found: Sequence[Part]) -> None:
         progress = self.progress
         newer = newer_parts(found, progress.batch)
-        if progress.revision:
+        if not may_have_unrecorded_batch(progress):
             moved = {self._layout.data / move.final for move in progress.moves}
             newer = [part for part in found if part.last[0] > progress.batch and part.location not in moved]
         if newer:
@@ -212,8 +212,7 @@ class ParquetLedger:
     def _delete_leftovers(self, found: Sequence[Part]) -> None:
         """Delete the Parquet files in `found` that are not part of the archive.
 
-        These are the inputs of a merge that was interrupted, and files that an earlier release wrote but never
-        committed.
+        These are the inputs of a merge that was interrupted, and the files of a batch that was never recorded.
         """
         for part in set(found).difference(current_parts(found, self.progress.batch)):
             self._check_lock()

@@ -40,13 +40,15 @@ class FakeLocation(PurePosixPath):
         return self
 
 
-def test_vacuum_leaves_what_was_never_a_file_of_the_table():
+def test_vacuum_leaves_what_was_never_a_file_of_the_table(monkeypatch):
     root, day = FakeLocation("/lake/table"), f"{QUEUE_PREFIX}jobs/{DATE_PREFIX}2026-01-01"
     unused, old_part, directory = (f"{day}/part-{name}.parquet" for name in ("unused", "old", "directory"))
     outside = ["../other/part-0.parquet", "/elsewhere/part-0.parquet"]
     listed = [unused, old_part, directory, "notes.txt", *outside]
     table = Mock(vacuum=lambda *_, full, **__: listed if full else outside)
-    vacuum = Mock(_root=root, _is_old_part=(root / old_part).__eq__, _removed_earlier=lambda _: ())
+    target = "forebay_spark.archive.maintenance.vacuum.is_unconverted_part"
+    monkeypatch.setattr(target, lambda _storage, _root, file: file == root / old_part)
+    vacuum = Mock(_root=root, _removed_earlier=lambda _: ())
     vacuum._storage.is_directory = (root / directory).__eq__
     assert Vacuum._expired_files(vacuum, table, timedelta(days=7)) == {root / unused}
 

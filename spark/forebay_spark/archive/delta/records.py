@@ -14,10 +14,9 @@ from collections.abc import Iterable, Mapping
 
 from deltalake import DeltaTable, Transaction
 
-from forebay_spark.archive.files import open_parquet
 from forebay_spark.archive.progress import START_ELSEWHERE, ArchiveError, Progress, QueueLayout
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import ArrowFiles, Storage
+from forebay_spark.storage import Storage
 
 EXAMINED = "forebay.examined"
 """Application ID of the Delta `txn` action that records how far the log was searched for RESTORE commits."""
@@ -68,20 +67,6 @@ def lasting_transaction(application_id: str, number: int) -> Transaction:
     that duration. It discards those without a timestamp immediately.
     """
     return Transaction(application_id, number, _END_OF_TIME_MS)
-
-
-def expiring_applications(files: ArrowFiles, checkpoint: Location) -> list[str]:
-    """Find the archive job's `txn` actions that have no `lastUpdated` time in a Delta checkpoint.
-
-    Return their application IDs. Releases before 0.7.0 wrote such actions.
-    """
-    try:
-        with open_parquet(files, files.open(), checkpoint) as parquet:
-            transactions = parquet.read(["txn"]).drop_null().to_pylist()
-    except FileNotFoundError:  # another engine's checkpoint of this version has another name
-        return []
-    untimed = (row["txn"]["appId"] for row in transactions if row["txn"].get("lastUpdated") is None)
-    return [name for name in untimed if recorded_queue(name) or name == EXAMINED]
 
 
 def largest_body(table: DeltaTable, storage: Storage, root: Location, queues: Iterable[str]) -> int:

@@ -18,9 +18,9 @@ from forebay_spark.archive.maintenance.log_cleanup import VACUUM_SECONDS
 from forebay_spark.archive.maintenance.repair import repair_statistics
 from forebay_spark.archive.maintenance.vacuum import Vacuum
 from forebay_spark.archive.parts import small_neighbors
-from forebay_spark.archive.progress import QUEUE_PREFIX
 from forebay_spark.archive.table import OWN_NAME, TableFile, table_files, table_schema
 from forebay_spark.archive.tasks import MergeTask
+from forebay_spark.archive.upgrades import has_invalid_uri
 
 if TYPE_CHECKING:
     from forebay_spark.runtime.locations import Location
@@ -48,16 +48,6 @@ def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[
                 del group[0]
             if len(group) > 1:
                 yield group
-
-
-def _has_invalid_uri(file: TableFile) -> bool:
-    """Return whether a file must be rewritten because its logged queue directory has an unescaped colon.
-
-    delta-spark cannot read a table that has such a path. These paths come from earlier Forebay releases, or from
-    converting a Parquet archive. Empty files, and files whose queue or date is null, are not rewritten.
-    """
-    directory = file.logged_path.partition("/")[0]
-    return file.is_replaceable and file.rows != 0 and directory.startswith(QUEUE_PREFIX) and ":" in directory
 
 
 class Maintenance:
@@ -96,7 +86,7 @@ class Maintenance:
         # One task for each core, so that the batches of the queues wait for one merge at most.
         groups = list(plan_merges(files, self._destination.file_bytes))
         planned = {file for group in groups for file in group}
-        misnamed = {file for file in files if _has_invalid_uri(file)} - planned
+        misnamed = {file for file in files if has_invalid_uri(file)} - planned
         groups += ([file] for file in misnamed)
         try:
             groups += ([file] for file in self._with_string_views(set(files) - planned - misnamed))

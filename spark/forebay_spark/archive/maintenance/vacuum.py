@@ -19,12 +19,11 @@ from deltalake import DeltaTable
 
 from forebay_spark.archive.delta.log import Change, DeltaLog
 from forebay_spark.archive.delta.properties import respelled_retention, retention
-from forebay_spark.archive.delta.records import expiring_applications, lasting_transaction, record_number
+from forebay_spark.archive.delta.records import record_number
 from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.erasure.rejected_rows import RejectedRows
 from forebay_spark.archive.maintenance.log_cleanup import clean_log
-from forebay_spark.archive.parts import PART_NAME
-from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, WORK, QueueLayout, read_progress
+from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, WORK, QueueLayout
 from forebay_spark.archive.table import (
     COMMIT_NAME,
     LOG,
@@ -34,6 +33,7 @@ from forebay_spark.archive.table import (
     read_entries,
     table_files,
 )
+from forebay_spark.archive.upgrades import is_unconverted_part, renew_positions
 from forebay_spark.runtime.locations import Location
 
 _TABLE_FILE = re.compile(rf"{QUEUE_PREFIX}[^/]+/{DATE_PREFIX}[^/]+/part-[^/]+\.parquet|_change_data/.+\.parquet")
@@ -83,25 +83,11 @@ class Vacuum:
             count({"filesVacuumed": int(file in files)})
         self._rejected.follow(table)  # before the log forgets a DELETE
         # The statistics in old versions quote deleted values. They go last, because they name the files to delete.
-        self._renew_positions(self._log.checkpoint())
+        checkpoint = self._log.checkpoint()
+        renew_positions(self._log, self._destination.arrow_files(), checkpoint)
         with delta_errors(f"vacuum the table {self._root}"):
             table.update_incremental()
         clean_log(self._storage, self._root, table, stopping)
-
-    def _renew_positions(self, checkpoint: Location) -> None:
-        """Commit the queues' Delta transactions from earlier releases again, in a form that cannot expire.
-
-        These transactions record how far each queue is archived. Archiving a new batch would also renew a queue's
-        transaction, but an idle queue has no new batches.
-        """
-        names = expiring_applications(self._destination.arrow_files(), checkpoint)
-
-        def prepare(table: DeltaTable) -> Change:
-            numbers = {name: table.transaction_version(name) for name in names}
-            return Change((), [lasting_transaction(name, n) for name, n in numbers.items() if n is not None])
-
-        if names:
-            self._log.commit(prepare)
 
     def _expired_files(self, table: DeltaTable, kept: timedelta) -> set[Location]:
         """Return the files that a vacuum may delete, because no table version within `kept` uses them.
@@ -114,22 +100,12 @@ class Vacuum:
             return table.vacuum(hours, dry_run=True, enforce_retention_duration=False, full=full)
 
         paths = {self._root / path: path for path in unused(full=True)}
-        files = {file for file, path in paths.items() if _TABLE_FILE.fullmatch(path) and not self._is_old_part(file)}
+        matching = (file for file, path in paths.items() if _TABLE_FILE.fullmatch(path))
+        files = {file for file in matching if not is_unconverted_part(self._storage, self._root, file)}
         if others := paths.keys() - files:
             files |= others & {*(self._root / path for path in unused(full=False)), *self._removed_earlier(kept)}
         inside = (file for file in files if file.path.is_relative_to(self._root.path) and ".." not in file.path.parts)
         return {file for file in inside if self._storage.exists(file) and not self._storage.is_directory(file)}
-
-    def _is_old_part(self, file: Location) -> bool:
-        """Return whether a file belongs to a plain Parquet archive that shares the Delta table's directory.
-
-        An old Forebay release without Delta support can have written such an archive.
-        """
-        if not PART_NAME.fullmatch(file.name):
-            return False
-        layout = QueueLayout(self._root, file.parent.parent.name.removeprefix(QUEUE_PREFIX))
-        progress = read_progress(self._storage, layout, has_parts=False)
-        return progress is not None and not progress.converted
 
     def _removed_earlier(self, kept: timedelta) -> set[Location]:
         """Return the data files that commits older than the duration `kept` have removed from the table.
