@@ -8,7 +8,7 @@ stream, and one atomic commit then replaces the originals with those streams.
 
 A segment is left unchanged in these cases:
 
-- The service is stopped, or runs a release that cannot read compressed entries and so could not deliver them.
+- The service is stopped, and so has not announced that it can read compressed entries.
 - During the step, the service starts to deliver the step's first segment, or drops more entries than the first task
   covers. The step is repeated without that segment, and the next attempt tries the segment again.
 - Compressing it would free too little memory. It is then marked as incompressible, unless it is small enough to be

@@ -154,7 +154,7 @@ def compact_with_retries(
 def _split_resend(compactor: Compactor, owner: str, task: CompactionTask) -> None:
     compactor.request_splits([owner], packed=task.applies_limits)
     if task.has_articles:
-        # For an Outfeed that is stopped or of an earlier release. Other services would deliver entries twice.
+        # For an Outfeed that is stopped. Other services would deliver entries twice.
         compactor.split_resend(owner)
 
 

@@ -80,14 +80,11 @@ class QueueCursor:
         self.claimed_by = positions.claimed_by
         """The name of the reader that had claimed (reserved) the queue when this cursor was created, if any."""
         self.incarnation = positions.incarnation
-        """The queue's last known incarnation ID, which changes when it is restored or recreated.
-
-        Empty if the Store is too old to report one.
-        """
+        """The queue's last known incarnation ID, which changes when it is restored or recreated."""
         if last and self._is_stale(last, positions, verify=True):
             self.stale = last
-        elif last and (last.incarnation or not read_only):  # an older Store has not recorded an observation
-            self.incarnation, self._reached = self.incarnation or last.incarnation, last.ends
+        elif last and (last.incarnation or not read_only):  # no observation was recorded without an incarnation
+            self._reached = last.ends
 
     def claim(self, owner: str) -> None:
         """Acquire the exclusive right to remove the queue's messages, under the name `owner`.
@@ -95,7 +92,7 @@ class QueueCursor:
         An earlier reader with the same name loses that right, even if it is still running.
         """
         self._owner, self._token = owner, self._connection.call(lambda store: store.claim(self.queue, owner))
-        if self.stale and self.incarnation and self.stale.incarnation == self.incarnation:
+        if self.stale and self.stale.incarnation == self.incarnation:
             # The Store cannot know that it runs on a snapshot. These positions prove it, and end the incarnation.
             unreached = [end | LEVEL_POSITIONS - 1 for end in self.stale.ends]
             with suppress(FailedPreconditionError):
@@ -134,9 +131,7 @@ class QueueCursor:
             if self._owner:
                 self.claim(self._owner)
             positions = self._reserve(()).result()
-        self.incarnation = positions.incarnation or self.incarnation
-        if positions.incarnation or not self._read_only:  # an older Store has not recorded an observation
-            self._reached = ends_of(positions)
+        self.incarnation, self._reached = positions.incarnation, ends_of(positions)
         return positions
 
     def commit(self, batch: QueueRanges | None) -> int:
@@ -149,7 +144,7 @@ class QueueCursor:
                 lambda store: store.commit(self.queue, token, batch.ends, incarnation=incarnation)
             )
         except FailedPreconditionError as error:
-            if not incarnation or error.reason not in (REPLACED, "POSITION_NOT_RESERVED"):
+            if error.reason not in (REPLACED, "POSITION_NOT_RESERVED"):
                 raise
             if self._fail_on_loss:  # otherwise `positions` reports it, and starts over
                 self._report_replaced()

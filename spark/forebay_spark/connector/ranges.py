@@ -35,7 +35,7 @@ class QueueRanges:
     incarnation: str = ""
     """The queue's incarnation ID, which changes when the queue is restored or created again.
 
-    Empty if the batch was planned by a release, or with a Store, that predates incarnations.
+    Empty in a checkpoint or progress record that was stored before queues had incarnations.
     """
     period: int = field(default=0, compare=False)
     """Identifies the period of the Store's uptime in which this batch was planned, or 0 if unknown.
@@ -78,8 +78,8 @@ class QueueRanges:
 
         It cannot if the queue was recreated, or was restored to a state from before the batch.
         """
-        # An older Store records no observations. Since nothing is removed, it is safe to trust its positions.
-        unrecorded = read_only and not (self.incarnation and positions.incarnation)
+        # The Store has no observation of a batch without an incarnation. Nothing is removed, so its positions suffice.
+        unrecorded = read_only and not self.incarnation
         if read_only:
             limits = [level.next if unrecorded else level.observed for level in positions.levels]
         else:
@@ -92,8 +92,6 @@ class QueueRanges:
         )
 
     def _has_incarnation_of(self, positions: pb.GetPositionsResponse) -> bool:
-        if not positions.incarnation:  # during a rolling upgrade, an older replica can become the primary
-            return True
         if self.incarnation:
             return self.incarnation == positions.incarnation
         return positions.reserved_without_incarnation or not any(end % LEVEL_POSITIONS for end in self.ends)

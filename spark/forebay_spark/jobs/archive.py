@@ -156,7 +156,7 @@ def _open_archive(
     fenced = True
     try:
         storage.check_fencing(root)
-    except UnfencedError as error:  # earlier releases accepted such servers
+    except UnfencedError as error:  # a Parquet archive still has its lock
         log.warning("%s", error)
         fenced = False
     try:

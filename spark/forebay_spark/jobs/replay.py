@@ -65,7 +65,7 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     selection = select_files(spark, options.input, options.queue, TimeRange.between(options.since, options.until))
     try:
         replay = replace(replay, marks=ensure_marks(storage, options.input))
-    except (ForebayError, OSError) as error:  # a read-only archive of an earlier release
+    except (ForebayError, OSError) as error:  # a read-only archive that has no replay key
         log.warning("the copies are not signed, so this archive would store them again: %s", error)
     # One task needs no coordination to keep a limit for all queues.
     tasks = 1 if options.rate else min(len({file.queue for file in selection.files}) or 1, MAX_TASKS)

@@ -27,7 +27,7 @@ PARTITION_BYTES = 16 << 20
 """Approximate size in bytes of the partitions into which small files are grouped."""
 REMEDIES = {
     grpc.StatusCode.UNAVAILABLE: "; check the address, the certificate, and that the Outfeed is running",
-    grpc.StatusCode.UNIMPLEMENTED: "; check that the address is that of an Outfeed of this version",
+    grpc.StatusCode.UNIMPLEMENTED: "; check that the address is that of an Outfeed",
 }
 
 

@@ -7,7 +7,7 @@ They are handled like S3, except for these differences:
 - Azure may still be copying a file after it has responded, so a move could delete the only complete copy. Plain Parquet
   output needs to move files, and is therefore not supported. Delta tables need no moves.
 - If Spark has the cloud's Hadoop connector, that connector and its credentials are used for everything except Delta
-  tables, as in earlier releases.
+  tables.
 """
 
 import os

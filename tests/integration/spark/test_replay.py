@@ -51,7 +51,7 @@ def test_replay_publishes_the_selection_in_order_and_a_rerun_adds_nothing(store,
     queue = store.new_queue()
     selection = ["--from", "2026-03-01T13:00+01:00", "--until", "2026-03-03", "--where", "address like 'orders.eu.%'"]
     for _ in range(2):
-        result = replay(*selection, "--address", queue, "--run-id", "again")
+        result = replay(*selection, "--routing-key", queue, "--run-id", "again")
 
     assert (result.values, result.failures) == ({"rows": 3, "bytes": 12}, [])
     assert contents(store, queue) == [(b"noon", 0, {}), (b"dusk", 1, {"via": "post"}), (b"dawn", 0, {})]
@@ -96,8 +96,8 @@ def test_a_typed_table_is_replayed_exactly_and_can_be_filtered_by_its_columns(sp
         for file in select_files(None, Location.of(tmp_path), (), TimeRange()).files
     )
     for where in ([], ["--where", "true"]):  # Arrow's reader and Spark's give the same batches
-        replay("--input", tmp_path, "--from", "2021-01-01", "--address", everything, "--run-id", "typed", *where)
-    replay("--input", tmp_path, "--address", some, "--where", "id > 1 and date < '2021-01-01'")
+        replay("--input", tmp_path, "--from", "2021-01-01", "--routing-key", everything, "--run-id", "typed", *where)
+    replay("--input", tmp_path, "--routing-key", some, "--where", "id > 1 and date < '2021-01-01'")
 
     assert contents(store, everything) == published
     properties = pika.BasicProperties()
@@ -119,8 +119,10 @@ def test_mqtt_sender_reaches_an_existing_archive_and_its_replay(spark, store, re
         store.call(methodcaller("publish_message", message))
         run_archive("--store", store.server.address, "--queue", source, "--output", tmp_path, *options, spark=spark)
 
-    replay("--input", tmp_path, "--address", everything)
-    replay("--input", tmp_path, "--address", some, "--where", f"{'device' if typed else 'mqtt_origin.device'} = 'oven'")
+    replay("--input", tmp_path, "--routing-key", everything)
+    replay(
+        "--input", tmp_path, "--routing-key", some, "--where", f"{'device' if typed else 'mqtt_origin.device'} = 'oven'"
+    )
 
     assert [each.mqtt for each in store.messages(everything)] == [each.mqtt for each in sent]
     assert [each.mqtt for each in store.messages(some)] == [sent[1].mqtt]
@@ -132,9 +134,9 @@ def test_rows_without_bodies_are_refused_before_anything_is_published(store, rep
     options = ["--format", "delta", "--schema", "id BIGINT", "--drop-bodies"]
     run_archive("--store", store.server.address, "--queue", source, "--output", tmp_path, *options)
     with pytest.raises(DroppedBodyError, match=f"position 1 of queue {source} .* --drop-bodies"):
-        replay("--input", tmp_path, "--address", queue)
+        replay("--input", tmp_path, "--routing-key", queue)
     assert store.bodies(queue) == []
-    replay("--input", tmp_path, "--address", queue, "--where", "body is not null")
+    replay("--input", tmp_path, "--routing-key", queue, "--where", "body is not null")
     assert store.bodies(queue) == [b"kept"]
 
 
@@ -153,11 +155,11 @@ def test_a_replay_that_a_merge_interrupted_is_resumed_without_duplicates(store, 
         return selection
 
     monkeypatch.setattr(replay_job, "select_files", select_then_merge)
-    (failure,) = replay("--input", tmp_path, "--address", queue).failures
+    (failure,) = replay("--input", tmp_path, "--routing-key", queue).failures
     assert f"{removed} was removed after it was listed, e.g. by a merge" in failure
     assert store.bodies(queue) == [b"1"]
 
-    assert not replay("--input", tmp_path, "--address", queue, *re.findall(r"--run-id|\w{32}$", failure)).failures
+    assert not replay("--input", tmp_path, "--routing-key", queue, *re.findall(r"--run-id|\w{32}$", failure)).failures
     assert store.bodies(queue) == [b"1", *(each["body"] for each in rows)]
 
 
@@ -181,14 +183,14 @@ def test_an_archive_is_replayed_from_s3(store, replay, bucket):
     for file in filter(lambda path: path.is_file(), FIXTURE.rglob("*")):
         storage.write(root / file.relative_to(FIXTURE), file.read_bytes())
     uri = root.uri.replace("s3a:", "s3:")
-    replay("--input", uri, "--queue", "orders", "--from", "2026-03-02", "--address", queue, "--rate", 1000)
+    replay("--input", uri, "--queue", "orders", "--from", "2026-03-02", "--routing-key", queue, "--rate", 1000)
     assert store.bodies(queue) == ORDERS[4:]
 
 
 def test_an_archive_is_replayed_from_another_hadoop_file_system(spark, store, replay):
     queue = store.new_queue()
     spark.sparkContext._jsc.hadoopConfiguration().set("fs.viewfs.mounttable.replay.link./shop", FIXTURE.as_uri())
-    replay("--input", "viewfs://replay/shop", "--address", queue, "--rate", 1000)
+    replay("--input", "viewfs://replay/shop", "--routing-key", queue, "--rate", 1000)
     assert store.bodies(queue) == [*ORDERS, b"lamp"]
 
 
@@ -206,8 +208,8 @@ def test_read_archive_opens_only_the_dates_in_its_range(spark):
         (["--queue", "ordres"], "has no queue ordres: use one of orders, returns"),
         (["--input", FIXTURE / "queue=orders"], "is not an archive"),
         (["--from", "2026-03-02", "--until", "2026-03-01"], "is not before --until"),
-        (["--address", " "], "--routing-key is empty"),
-        (["--address", "a", "--to-queue", "b"], "invalid --to-queue: .* specify only the queue"),
+        (["--routing-key", " "], "--routing-key is empty"),
+        (["--routing-key", "a", "--to-queue", "b"], "invalid --to-queue: .* specify only the queue"),
     ],
 )
 def test_invalid_replay_selection_raises_an_explanatory_error(replay, options, problem):

@@ -145,4 +145,4 @@ def _belongs_to_queue(progress: Progress, positions: pb.GetPositionsResponse) ->
     """
     if progress.claim == positions.claimed_by:
         return True
-    return bool(positions.incarnation and progress.ranges and progress.ranges.incarnation == positions.incarnation)
+    return progress.ranges is not None and progress.ranges.incarnation == positions.incarnation

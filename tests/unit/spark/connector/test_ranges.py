@@ -41,11 +41,3 @@ def test_partitions_cover_a_batch_in_order_within_the_limit(count, limit):
 def test_short_queue_leaves_its_share_of_the_row_limit_to_the_others():
     assert share_rows({"a": 100, "b": 1, "c": 100}, 10) == {"a": 4, "b": 1, "c": 5}
     assert sum(share_rows({"a": 5, "b": 5, "c": 0}, 1).values()) == 1
-
-
-def test_a_batch_keeps_its_incarnation_while_an_older_replica_is_the_primary():
-    older = positions(5, 9)
-    older.levels[0].reserved = 5
-    batch = QueueRanges("id", (range(5),), incarnation="a")
-    assert batch.continues_in(older)
-    assert QueueRanges.from_json(batch.following(older).to_json()).incarnation == "a"
