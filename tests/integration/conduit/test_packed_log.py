@@ -81,7 +81,7 @@ async def test_a_job_may_run_between_any_two_commands(stored, small_blocks, monk
     await stored.table.verify()
     assert stored.table.packing.added
     assert (await stored.rows(), stored.log.nbytes, stored.table.memory) == ([], 0, 0)
-    assert (stored.log.batches.has_blocks, stored.table.packing_state) == (False, (0, 0))
+    assert (stored.log.batches.memory, stored.table.packing_state) == (0, (0, 0))
 
 
 @pytest.mark.parametrize("is_applied", [False, True])

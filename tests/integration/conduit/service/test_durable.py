@@ -401,6 +401,17 @@ async def test_format_version_1_restores_subscriptions_and_retained_samples(make
     assert list((await anext(late)).samples) == [b"north", b"south"]
 
 
+async def test_state_of_version_1_is_saved_as_version_1_1(make_node, valkey):
+    press = make_node(redis=valkey.url)
+    await restore(valkey, press)
+    async with press.client() as client:
+        await peek(client, 3)
+    await press.stop()
+    [values] = await valkey.command("KEYS", "*subscription*:V")
+    state = json.loads(await valkey.command("HGET", values, "state"))
+    assert (state["version"], state["max_samples"], state["max_stored_bytes"]) == ("1.1", 4, 0)
+
+
 async def test_format_version_1_1_restores_a_packed_subscription(make_node, valkey):
     press = make_node(redis=valkey.url)
     stored = await restore(valkey, press, fixture=FIXTURE.with_name("conduit-durable-v1.1.json"))
