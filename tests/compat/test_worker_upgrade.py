@@ -1,8 +1,7 @@
-"""Today's worker on the last Store that has no reservations, and through its upgrade."""
+"""Today's worker on a Store of the last release, and through its upgrade."""
 
 import pytest
 
-from compat.released_code import older_release
 from compat.upgraded_server import UpgradedServer
 from forebay.client import Store
 from support.client.job_queues import fill, until_empty
@@ -10,16 +9,14 @@ from support.client.long_jobs import SETTINGS, LongJobs, cut_and_reconnect
 from support.common.eventually import eventually
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
+from support.common.releases import LAST_RELEASE
 from support.store.pods import StorePods
 
 pytestmark = pytest.mark.slow
 
-WITHOUT_RESERVATIONS = "0.7.0"
 
-
-@older_release
 async def test_jobs_outlast_a_cut_and_the_upgrade_of_their_store(tmp_path, code_of):
-    released = code_of(WITHOUT_RESERVATIONS)
+    released = code_of(LAST_RELEASE)
     pods, handler = StorePods(tmp_path, mirrors=1, server=UpgradedServer), LongJobs()
     old, new = pods.pods.values()
     old.code = released

@@ -68,8 +68,6 @@ class ScriptedStore(StoreServiceServicer):
                     self.store_batch(stream[0], request)
                 await self.fill_window(request, requests)
                 await context.abort_with_status(as_status(fault[2], "1"))
-            if any(message.exchange == "missing" for message in request.messages):  # like releases up to 0.4.0
-                await context.abort_with_status(as_status(NotFoundError("no exchange 'missing'"), "1"))
             await self.open.wait()
             yield pb.PublishResponse(confirms=self.store_batch(stream[0], request))
 

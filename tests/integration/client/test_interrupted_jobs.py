@@ -325,7 +325,7 @@ async def test_worker_that_ends_during_an_outage_counts_its_unreported_results(d
     handler = LongJobs()
     await fill(direct, 3)
     async with proxied.worker("jobs", handler, concurrency=3, shutdown_timeout=0.1) as worker:
-        await eventually(lambda: worker._consumer._stream.resumes_jobs and len(handler.jobs) == 3)
+        await eventually(lambda: len(handler.jobs) == 3)
         proxy.target = ("127.0.0.1", free_port())
         proxy.cut()
         await eventually(lambda: worker._consumer.connected_seconds is None)

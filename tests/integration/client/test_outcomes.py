@@ -154,12 +154,12 @@ async def test_refusal_of_a_resent_message_says_that_it_may_have_arrived(store, 
         assert caught.value.may_arrive is may_arrive
 
 
-async def test_fault_that_ends_the_stream_of_a_released_store_fails_only_its_message(store, scripted):
+async def test_missing_exchange_fails_only_its_own_among_concurrent_calls(real):
     bad = {0, 7, 8, 25, 59}
-    calls = [store.publish("jobs", str(each), exchange="missing" if each in bad else None) for each in range(60)]
+    calls = [real.publish("jobs", str(each), exchange="missing" if each in bad else None) for each in range(60)]
     results = await asyncio.gather(*calls, return_exceptions=True)
     assert {at: type(error) for at, error in enumerate(results) if error} == dict.fromkeys(bad, MissingExchangeError)
-    assert list(map(int, scripted.stored)) == [each for each in range(60) if each not in bad]
+    assert list(map(int, await bodies(real))) == [each for each in range(60) if each not in bad]
 
 
 @pytest.mark.parametrize(

@@ -11,16 +11,12 @@ from forebay.client import (
     ClientError,
     ClosedError,
     DeadlineExceededError,
-    NotFoundError,
     NotStoredError,
     Store,
-    UnimplementedError,
 )
 from forebay.client.store import replies
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc.interceptor import as_status
 from forebay.testing import TemporaryStore
-from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
@@ -149,16 +145,3 @@ async def test_request_survives_a_restart_even_if_the_worker_reconnects_first(mo
                 may_reconnect.set()
                 assert (await asking).body == b"QUESTION"
                 assert (await requester.request("jobs", "again")).body == b"AGAIN"
-
-
-async def test_request_to_a_released_store_says_to_upgrade_it():
-    async def consume(requests, context):
-        start = (await anext(aiter(requests))).start
-        await context.abort_with_status(as_status(NotFoundError(f"there is no queue {start.queue}: create it"), "1"))
-
-    scripted = ScriptedStore()
-    scripted.Consume = consume
-    async with serving(scripted) as port, Store.connect(f"127.0.0.1:{port}") as store:
-        with pytest.raises(UnimplementedError, match="upgrade it"):
-            await store.request("jobs", "question")
-    assert scripted.stored == []

@@ -2,19 +2,15 @@
 
 import asyncio
 import json
-from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.store import topology, views
 from forebay.cli.store.replay import Replay
-from forebay.client import ArgumentError, FailedPreconditionError, NotStoredError, Store, UnimplementedError
+from forebay.client import ArgumentError, FailedPreconditionError, NotStoredError, Store
 from forebay.client.store.target import PublishTarget
 from forebay.client.sync import SyncStore
-from forebay.console.kinds.exchanges import list_exchanges
-from forebay.pb.store.v1 import store_pb2 as pb
 from integration.cli.command import forebay
 from support.common.eventually import eventually
 from support.store.server import run_store
@@ -108,26 +104,12 @@ async def test_listings_show_whole_names_without_control_characters(store, addre
     assert capsys.readouterr().out.count(name.replace("\x1b", r"\x1b")) == 4
 
 
-async def test_listing_follows_all_pages(store, monkeypatch):
-    pages = {at: pb.ListExchangesResponse(exchanges=[{"name": str(at)}], next_offset=(at + 1) % 3) for at in range(3)}
-    stub = Mock(ListExchanges=AsyncMock(side_effect=lambda request, **_: pages[request.offset]))
-    monkeypatch.setattr(store, "_call", lambda call, **_: call(stub))
-    assert [each.name async for each in store.exchanges()] == ["0", "1", "2"]
-
-
 async def test_listing_follows_page_tokens(store, monkeypatch):
     names = ["page-a", "page-b", "page-c"]
     for name in names:
         await store.declare_queue(name)
     monkeypatch.setattr("forebay.client.store.client.QUEUES_PAGE_SIZE", 2)
     assert [each.name for each in await store.queues() if each.name in names] == names
-
-
-async def test_listings_of_an_earlier_release_ask_for_an_upgrade(store, address, monkeypatch):
-    monkeypatch.setattr(Store, "_call", AsyncMock(side_effect=UnimplementedError("Method not found")))
-    with pytest.raises(IncompleteError, match="does not support this command"):
-        await topology.show_exchanges(address, None, Output.TABLE)
-    assert "Upgrade" in (await list_exchanges(Mock(session=Mock(client=lambda _: store)))).empty
 
 
 async def test_dead_letters_that_were_set_aside_are_listed_and_resent(store, address, capsys):

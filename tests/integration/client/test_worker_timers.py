@@ -37,9 +37,9 @@ async def job(broker, proxy):
     """The running job of a worker behind the proxy. It must return to that worker, and run only once."""
     handler, target = LongJobs(), proxy.target
     broker.publish("jobs", "report")
-    async with Store.connect(proxy.address) as store, store.worker("jobs", handler) as worker:
+    async with Store.connect(proxy.address) as store, store.worker("jobs", handler):
         try:
-            [job] = await eventually(lambda: worker._consumer._stream.resumes_jobs and handler.jobs)
+            [job] = await eventually(lambda: handler.jobs)
             yield job
             proxy.target = target
             proxy.flowing.set()
@@ -99,7 +99,7 @@ async def test_short_shutdown_timeout_keeps_a_result_that_a_restarted_store_acce
     async with Store.connect(server.address) as store:
         await fill(store, 1)
         async with store.worker("jobs", handler, shutdown_timeout=0.5) as worker:
-            await eventually(lambda: worker._consumer._stream.resumes_jobs and handler.jobs)
+            await eventually(lambda: handler.jobs)
             await server.stop()
             await eventually(lambda: worker._consumer.connected_seconds is None)
             handler.finish.set()

@@ -115,11 +115,6 @@ class ConsumeStream:
         """Whether a Consume stream is open and is sending the application's acks, requeues and rejections."""
         return self._writing is not None and not self._writing.done() and not self._is_ending
 
-    @property
-    def resumes_jobs(self) -> bool:
-        """Whether this consumer belongs to a `Worker` that can finish its running handlers after a reconnect."""
-        return self.jobs is not None and self.jobs.tracker.rules is not None
-
     def track_jobs(self, *, ack_frees_key: bool) -> None:
         """Enable the tracking of running handlers across reconnects, as a `Worker` needs. Call it before `run`."""
         self.jobs = WorkerJobs(self._deliveries, self._sender, self._clock.monotonic, ack_frees_key=ack_frees_key)
@@ -203,7 +198,7 @@ class ConsumeStream:
         A stream has made no progress if the Store never responded. The same applies if a proxy closed the stream and
         all of its deliveries must be handled again.
         """
-        repeats_work = not (self._start.no_ack or self.resumes_jobs)
+        repeats_work = not (self._start.no_ack or self.jobs)
         was_futile = repeats_work and self._deliveries.last_number > 0 and not self._sender.buffer.durable
         self._is_stalled = was_futile and is_proxy_refusal(error)
         if self.connected_at is not None and not self._is_stalled:
@@ -261,7 +256,7 @@ class ConsumeStream:
     def _first_request(self) -> pb.ConsumeRequest:
         start = pb.ConsumeStart()
         start.CopyFrom(self._start)
-        start.quiet = True  # Earlier releases ignore it, and report every settlement.
+        start.quiet = True
         if self.jobs:
             self.jobs.introduce_worker(start)
         start.credit = 0 if self.is_stopped else start.credit or 2 * start.prefetch
@@ -307,8 +302,7 @@ class ConsumeStream:
     def _to_deliveries(self, response: pb.ConsumeResponse, settlements: SettlementBuffer) -> list[Delivery]:
         """Return the deliveries of a response that the application may handle now.
 
-        For a worker, this omits redeliveries of jobs that it already has, and messages that wait for an earlier one
-        with the same ordering key.
+        For a worker, this omits messages that wait for an earlier one with the same ordering key.
         """
         if self.jobs:
             return self.jobs.tracker.arrive(response.deliveries, settlements)

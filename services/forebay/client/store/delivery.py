@@ -80,8 +80,8 @@ class SettlementBuffer:
         self._requeued: list[int] = []
         self._rejected: list[int] = []
         self._released: list[int] = []
-        self._single_requeues: list[pb.Settlement] = []
-        """The buffered requeues that have options, such as a delay.
+        self._delayed_requeues: list[pb.Settlement] = []
+        """The buffered requeues that have a delay.
 
         Each is sent as a separate entry, whereas ordinary requeues of consecutive deliveries are merged into a range.
         """
@@ -113,15 +113,11 @@ class SettlementBuffer:
         self._acked.append(number)
         self._count()
 
-    def requeue(self, number: int, delay_ms: int = 0, *, already_counted: bool = False) -> None:
-        """Buffer a request to put the delivery `number` back into its queue, optionally after a delay.
-
-        `already_counted` tells the Store not to increment the message's delivery count again.
-        """
-        if delay_ms or already_counted:
-            requeue = pb.Settlement(first=number, count=1, disposition=pb.DISPOSITION_REQUEUE)
-            requeue.delay_ms, requeue.already_counted = delay_ms, already_counted
-            self._single_requeues.append(requeue)
+    def requeue(self, number: int, delay_ms: int = 0) -> None:
+        """Buffer a request to put the delivery `number` back into its queue, optionally after a delay."""
+        if delay_ms:
+            requeue = pb.Settlement(first=number, count=1, disposition=pb.DISPOSITION_REQUEUE, delay_ms=delay_ms)
+            self._delayed_requeues.append(requeue)
         else:
             self._requeued.append(number)
         self._count()
@@ -142,9 +138,9 @@ class SettlementBuffer:
         self._wants_stop = True
         self._on_batch()
 
-    def unsent_requeues(self) -> set[int]:
-        """Return the numbers of the deliveries whose return to the queue is buffered, but not in a request yet."""
-        return {*self._requeued, *self._released, *(entry.first for entry in self._single_requeues)}
+    def unsent_releases(self) -> set[int]:
+        """Return the numbers of the deliveries whose release is buffered, but not in a request yet."""
+        return set(self._released)
 
     def mark_lost(self) -> None:
         """Record that the Consume stream has ended.
@@ -251,9 +247,9 @@ class SettlementBuffer:
             for first, count in consecutive_runs(numbers) if numbers else ():
                 request.settlements.add(first=first, count=count, disposition=disposition)
             numbers.clear()
-        if self._single_requeues:
-            request.settlements.extend(self._single_requeues)
-            self._single_requeues.clear()
+        if self._delayed_requeues:
+            request.settlements.extend(self._delayed_requeues)
+            self._delayed_requeues.clear()
         self.buffered = self._credit = self._credit_bytes = 0
         return request
 

@@ -30,7 +30,7 @@ class LongJobGuard:
     To prevent that, this guard remembers the redelivered messages until the stream has used half of its bytes. After
     that, it stops asking the Store for more messages until the remembered ones are handled.
 
-    A worker needs this only with a Store before 0.7.0. Newer Stores let its handlers continue across streams.
+    Only a plain consumer needs this, because the handlers of a worker continue across streams.
     """
 
     def __init__(self) -> None:

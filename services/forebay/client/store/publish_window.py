@@ -75,7 +75,6 @@ class PublishWindow:
         """Number of requests at the front of `_requests` that were already sent on the current Publish stream."""
         self._end = first
         """The highest sequence number sent on the current Publish stream, plus one."""
-        self._stream_first = first
         self.resent_end = first
         """The highest sequence number sent before the current Publish stream was opened, plus one.
 
@@ -114,11 +113,6 @@ class PublishWindow:
     def sent_end(self) -> int:
         """The highest sequence number sent so far, on the current or an earlier Publish stream, plus one."""
         return max(self._end, self.resent_end)
-
-    @property
-    def sent_only_one(self) -> bool:
-        """Whether the current stream has sent exactly one message."""
-        return self._end == self._stream_first + 1
 
     def request_limits(self) -> tuple[int, int]:
         """Return the maximum number of messages and of bytes for the next publish request.
@@ -235,7 +229,7 @@ class PublishWindow:
         """Prepare to resend all unconfirmed messages on a new stream."""
         self.resent_end = self.sent_end
         self._sent = 0
-        self._end = self._stream_first = self.settled
+        self._end = self.settled
         if self._requests and self._requests[0].first < self.settled:
             request = self._requests[0]
             left = request.contents[self.settled - request.first :]

@@ -35,7 +35,6 @@ class WorkerJobs:
 
         The request also lists the messages that were being handled when the previous stream broke.
         """
-        start.resuming = self.tracker.is_resuming
         start.worker.CopyFrom(self.tracker.name_jobs())
 
     def update(self, response: pb.ConsumeResponse) -> None:
@@ -55,7 +54,7 @@ class WorkerJobs:
     def release_unstarted(self) -> None:
         """Tell the Store to stop delivering, and to take back the messages on which no handler has started.
 
-        This does nothing if the stream has ended, or if the Store does not support it.
+        This does nothing if the stream has ended, or has had no response yet.
         """
         settlements = self._sender.buffer
         if self.tracker.reservation_seconds and not settlements.lost:
@@ -63,15 +62,10 @@ class WorkerJobs:
             self.tracker.release(self._deliveries.remove_untaken())
 
     async def wait_until_confirmed(self) -> None:
-        """Wait until the Store has confirmed the results of the worker's jobs, across reconnects.
-
-        This applies only to a Store that reserves a worker's messages while it reconnects.
-        """
+        """Wait until the Store has confirmed the results of the worker's jobs, across reconnects."""
         tracker = self.tracker
         sender = self._sender
-        while not tracker.has_ended:
-            if not (tracker.expects_jobs or (tracker.reservation_seconds and sender.buffer.unanswered)):
-                return
+        while not tracker.has_ended and (tracker.expects_jobs or sender.buffer.unanswered):
             sender.ask_for_report()
             await sender.wait_for_answer()
 

@@ -19,7 +19,7 @@ def test_durable_settlements_reach_the_tracker():
 @pytest.mark.parametrize(
     ("reservation_seconds", "is_lost", "releases"), [(5, False, True), (0, False, False), (5, True, False)]
 )
-def test_unstarted_jobs_are_released_only_to_a_connected_store_that_supports_it(reservation_seconds, is_lost, releases):
+def test_unstarted_jobs_are_released_only_on_a_stream_that_works(reservation_seconds, is_lost, releases):
     settlements = Mock(lost=is_lost)
     jobs = WorkerJobs(Mock(), Mock(buffer=settlements), lambda: 0, ack_frees_key=True)
     jobs.tracker = Mock(reservation_seconds=reservation_seconds)
