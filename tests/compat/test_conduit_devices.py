@@ -1,4 +1,4 @@
-"""Devices and nodes of earlier releases work with those of this one, and a pod of release 0.9.0 admits no device."""
+"""Devices and nodes of the last release work with those of this one."""
 
 import asyncio
 import json
@@ -9,18 +9,14 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from compat.released_code import extract, older_release
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from support.common.ports import free_port
+from support.common.releases import LAST_RELEASE
 from support.conduit.devices import key_of, with_devices
 from support.conduit.server import ConduitServer
 
 pytestmark = pytest.mark.slow
-
-WITHOUT_DEVICES = "0.9.0"
-WITHOUT_TAGS = "0.10.0"
-"""Release 0.10.0, whose stream IDs do not derive from the peer ID."""
 
 DEVICE = """
 import asyncio, json, sys, time
@@ -124,18 +120,11 @@ async def main():
 asyncio.run(main())
 """
 
-POD = """
-import json, sys
-from forebay.api.manifests import read_objects
-[parsed] = read_objects(json.loads(sys.argv[2]))
-print(json.dumps([len(parsed.violations), len(parsed.resource.spec.authentication.keys), parsed.warnings]))
-"""
-
 
 @pytest.fixture
-def run_released(tmp_path):
-    def run(program, *arguments, release=WITHOUT_DEVICES):
-        released = str(extract(release, tmp_path, "services") / "services")
+def run_released(code_of):
+    def run(program, *arguments):
+        released = str(code_of(LAST_RELEASE) / "services")
         environment = os.environ | {"PYTHONPATH": released}
         return asyncio.create_subprocess_exec(
             sys.executable, "-c", program, released, *arguments, env=environment, stdout=PIPE
@@ -211,8 +200,7 @@ async def test_refused_sample_of_a_released_node_is_not_taken_by_a_wide_pull_sub
         assert (delivery.uri, list(delivery.samples), delivery.peer_id) == ("/plant/oven/temp", [b"180"], b"oven")
 
 
-@pytest.mark.parametrize("release", [pytest.param(WITHOUT_DEVICES, marks=older_release), WITHOUT_TAGS])
-async def test_released_device_uses_new_rights_within_its_session(run_released, tmp_path, release):
+async def test_released_device_uses_new_rights_within_its_session(run_released, tmp_path):
     plant = with_devices(ConduitServer(tmp_path, "plant"), "oven")
     async with AsyncExitStack() as stack:
         stack.push_async_callback(plant.close)
@@ -222,7 +210,7 @@ async def test_released_device_uses_new_rights_within_its_session(run_released, 
         reports = await attachment.subscribe("/reports/*")
         firmware = await attachment.publisher("/firmware/version")
 
-        device = await run_released(RELAY, plant.locator, key_of("oven"), release=release)
+        device = await run_released(RELAY, plant.locator, key_of("oven"))
         stack.push_async_callback(device.wait)
         stack.callback(device.kill)
         await (await attachment.publisher("/commands/oven/set")).deliver([b"180"])
@@ -242,15 +230,9 @@ async def test_device_of_this_release_publishes_to_a_released_node(run_released)
         "udp/127.0.0.1:0", peers=(locator,), scout_interval=0.1, peer_id=b"oven", keys={1: key.encode()}
     )
     async with AsyncExitStack() as stack:
-        hub = await run_released(HUB, locator, key, release=WITHOUT_TAGS)
+        hub = await run_released(HUB, locator, key)
         stack.push_async_callback(hub.wait)
         stack.callback(hub.kill)
         oven = await stack.enter_async_context(Node(settings))
         await oven.publisher("/plant/oven/temp").deliver([b"180"])
         assert await hub.stdout.readline() == b"oven /plant/oven/temp\n"
-
-
-async def test_released_pod_keeps_its_shared_keys_and_ignores_the_devices(run_released, tmp_path):
-    manifests = with_devices(ConduitServer(tmp_path, "plant"), "oven").manifests()
-    output, _ = await (await run_released(POD, json.dumps(manifests))).communicate()
-    assert json.loads(output) == [0, 1, ["spec.authentication.devices: is unknown to this version and was ignored"]]

@@ -86,6 +86,7 @@ class DeclarationHandler:
             lambda: node.publisher(options),
             request.WhichOneof("resource") or "",
         )
+        # Without `reads_more`, a client of 0.11.0 would send neither `audience` nor `more`.
         return pb.DeclarePublisherResponse(declaration=number, reads_more=True)
 
     def subscriber(self, request: pb.DeclareSubscriberRequest) -> pb.DeclareSubscriberResponse:

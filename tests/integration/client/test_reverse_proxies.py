@@ -1,9 +1,7 @@
 """The streams of all services through nginx and HAProxy, with the manual's configurations and shortened timeouts."""
 
 import asyncio
-import os
-import sys
-from contextlib import AsyncExitStack, suppress
+from contextlib import AsyncExitStack
 from dataclasses import replace
 from functools import partial
 
@@ -12,7 +10,6 @@ import pytest
 from grpc_health.v1.health_pb2 import HealthCheckRequest
 from grpc_health.v1.health_pb2_grpc import HealthStub
 
-from compat.released_code import extract
 from forebay.client import NotStoredError, OutfeedClient, Store
 from forebay.client.channels import open_channel
 from forebay.client.conduitservice import ConduitClient
@@ -158,53 +155,6 @@ async def test_heartbeats_pass_through_a_mirror(tmp_path, monkeypatch):
         # A client that uses TLS cannot follow a referral to these pods, so the mirror forwards its streams.
         proxy = await services.proxy("nginx", pods.mirrors()[0], timeouts=TIMEOUT)
         await long_job_and_idle_publisher_keep_their_streams(services, proxy)
-
-
-RELEASED_PROGRAM = """
-import asyncio, sys
-from forebay.client import Store
-from forebay.client.conduitservice import ConduitClient
-
-async def main(store_address, store_tls, conduit_address):
-    async with Store.connect(store_address, store_tls, retry_timeout=0) as store, store.consume("jobs") as jobs:
-        async with ConduitClient.connect(conduit_address) as client, client.attach("old") as attachment:
-            await client.create_subscription("archive", "/a")
-            publisher = await attachment.publisher("/a")
-            async with client.consume("archive") as samples:
-                await store.publish("jobs", "first", exchange="")
-                await publisher.publish([b"first"])
-                [job], _ = await jobs.read(), await samples.read()
-                changes = client.watch_peers()
-                await anext(changes)
-                change = asyncio.ensure_future(anext(changes))
-                print("idle", flush=True)
-                await asyncio.to_thread(input)
-                assert not change.done()
-                change.cancel()
-                job.ack()
-                await store.publish("jobs", "second", exchange="")
-                await publisher.publish([b"second"])
-                [job], [second] = await jobs.read(), await samples.read()
-                print(await jobs.flush(), job.body, *second.samples, attachment.attachments)
-
-asyncio.run(main(*sys.argv[1:]))
-"""
-
-
-@pytest.mark.long("a release before the last")
-async def test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them(services, tmp_path):
-    proxy = await services.proxy("haproxy", await services.store(), timeouts=TIMEOUT)
-    command = sys.executable, "-c", RELEASED_PROGRAM, *proxy, (await services.conduit()).address
-    environment = os.environ | {"PYTHONPATH": str(extract("0.5.0", tmp_path / "old", "services") / "services")}
-    pipes = {"stdin": asyncio.subprocess.PIPE, "stdout": asyncio.subprocess.PIPE}
-    program = await asyncio.create_subprocess_exec(*command, env=environment, **pipes)
-    try:
-        assert await program.stdout.readline() == b"idle\n"
-        await outlast_timeout(proxy)
-        assert (await program.communicate(b"\n"))[0] == b"True b'second' b'second' 1\n"
-    finally:
-        with suppress(ProcessLookupError):
-            program.kill()
 
 
 @pytest.mark.parametrize("name", [*PROXIES, *(pytest.param(each, marks=pytest.mark.extended) for each in INGRESSES)])

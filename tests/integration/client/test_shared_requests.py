@@ -1,4 +1,4 @@
-"""Concurrent calls get their own outcomes from real services, of this release and of 0.9.0."""
+"""Concurrent calls get their own outcomes from real services, of this release and of the last one."""
 
 import asyncio
 import gc
@@ -18,6 +18,7 @@ from integration.cancellation.rows import router
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.processes import start_fork_server
+from support.common.releases import LAST_RELEASE
 from support.outfeed.articles import compose_article
 
 pytestmark = pytest.mark.quick
@@ -31,13 +32,14 @@ MANIFESTS = [
 ]
 
 
-@pytest.fixture(scope="module", params=["", pytest.param("0.9.0", marks=pytest.mark.slow)], ids=["current", "0.9.0"])
+@pytest.fixture(
+    scope="module", params=["", pytest.param(LAST_RELEASE, marks=pytest.mark.slow)], ids=["current", "last"]
+)
 def services(request, tmp_path_factory):
     release = request.param
     code = extract(release, tmp_path_factory.mktemp("code") / "release", "services") if release else CHECKOUT
     start_fork_server()  # Otherwise it could load the release's code, and give that to the tests of other files.
     with patch.dict(os.environ, PYTHONPATH=str(code / "services")), TemporaryServices(*MANIFESTS) as running:
-        running.is_current = not release
         yield running
 
 
@@ -70,20 +72,19 @@ async def read(subscription, count):
     return samples
 
 
-async def test_deliveries_arrive_once_and_in_order_beside_one_that_fails(services, attachment):
+async def test_deliveries_arrive_once_and_in_order_beside_one_that_fails(attachment):
     subscription, publisher = await attachment.subscribe("/local"), await attachment.publisher("/local")
     with count_calls(publisher._stub, "DrainPublisher") as drains:
         await publisher.deliver([b"first"])
-        assert drains.call_count == (0 if services.is_current else 1)
+        assert drains.call_count == 0
         calls = [publisher.deliver([sample]) for sample in SAMPLES]
         calls.insert(7, publisher.deliver([b""] * 70_000))
         results = await asyncio.gather(*calls, return_exceptions=True)
     assert isinstance(results.pop(7), ValueError)
     assert set(results) == {1}
     first, *received = await read(subscription, 1 + len(SAMPLES))
-    if services.is_current:  # An earlier node answers the checks of the subscribers in any order.
-        assert (received, drains.call_count < 10) == (SAMPLES, True)
-    assert (first, sorted(received)) == (b"first", SAMPLES)
+    assert (first, received) == (b"first", SAMPLES)
+    assert drains.call_count < 10
 
 
 async def test_deliveries_to_another_node_are_confirmed(services, attachment):

@@ -73,9 +73,8 @@ class ScriptedService:
 
     async def DeclarePublisher(self, request, **options):  # noqa: N802
         number = (await self.DeclareToken(request, **options)).declaration
-        return pb.DeclarePublisherResponse(declaration=number, reads_more=self.reads_more)
+        return pb.DeclarePublisherResponse(declaration=number, reads_more=True)
 
-    reads_more = False
     DeclareSubscriber = DeclareToken
     Answer = Publish
 

@@ -90,14 +90,12 @@ def _print(status: pb.SubscriptionStatus, output: Output) -> None:
     if output is Output.JSON:
         print_json(message_to_dict(status))
         return
-    has_stored_bytes = status.stored_bytes or status.max_stored_bytes
     rows = [
         ("uri", status.uri),
         ("incarnation", status.incarnation),
         ("samples", _usage(status.samples, status.max_samples)),
         ("bytes", _usage(status.payload_bytes, status.max_bytes)),
-        # An older node does not report the stored bytes.
-        ("bytes in Redis", _usage(status.stored_bytes, status.max_stored_bytes) if has_stored_bytes else ""),
+        ("bytes in Redis", _usage(status.stored_bytes, status.max_stored_bytes)),
         ("overflow", next((choice.value for choice, value in OVERFLOWS.items() if value == status.overflow), "")),
         ("acknowledged up to", str(status.acknowledged)),
         ("dropped", str(status.dropped)),

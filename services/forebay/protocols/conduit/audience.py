@@ -6,7 +6,7 @@ The client's `deliver` call uses this to decide whether to send now or to wait f
 from typing import NamedTuple
 
 NO_SUBSCRIBER = "the URI has no subscriber: start one, or create a durable subscription"
-NO_DURABLE = "the URI has no durable subscription: create one, on a node of release 0.5.0 or later"
+NO_DURABLE = "the URI has no durable subscription: create one"
 NO_PEER = (
     "no peer is connected, so the URI has no {}: check that the peer is running and reachable, "
     "and that both nodes have the same authentication keys"

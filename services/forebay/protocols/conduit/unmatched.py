@@ -8,9 +8,7 @@ from forebay.util.library_log import LibraryLogger
 WARNING_INTERVAL = 60.0
 REMEDY = "if they must be stored, use deliver(samples, durable=True), `pub --durable`, or a Shovel's `durable: true`"
 DISCARDED = "samples were discarded, because their subscriber left or its queue overflowed"
-DISCARD_REMEDY = (
-    "only `deliver` and Shovels of release 0.9.0 or later repeat them: use those, or a durable subscription"
-)
+DISCARD_REMEDY = "only `deliver` and Shovels repeat them: use those, or a durable subscription"
 UNREAD = "a subscription ended with unread samples"
 UNREAD_REMEDY = "if samples must outlast their subscriber, use a durable subscription"
 

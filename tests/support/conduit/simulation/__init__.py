@@ -8,7 +8,7 @@ A seed picks the machines, their round trips, their load and their faults (`plan
 - No call or task fails with an undocumented error.
 
 UDP (`udp.py`), gRPC's channel (`grpc_channel.py`) and Redis (`redis.py`) are fakes. There is no TCP, no multicast, and
-no peer of an earlier release. `planted_faults.py` has the mistakes that prove that the simulation can fail.
+no peer of the last release. `planted_faults.py` has the mistakes that prove that the simulation can fail.
 
 `python -m support.conduit.simulation FIRST COUNT` runs many seeds. With a count of 1, it prints the log of the seed.
 """

@@ -63,9 +63,15 @@ class FakeNode(ScriptedService):
         for batch in (request, *request.more):
             self._publish(batch)
 
+    def _lacks_audience(self, request):
+        is_matched = self.status.durable if request.audience.durable else self.status.matched
+        return request.HasField("audience") and not is_matched
+
     def _publish(self, request):
         result = {"accepted": len(request.samples)}
-        if request.samples:
+        if self._lacks_audience(request):
+            result = {"refused": len(request.samples), "reason": "NO_AUDIENCE"}
+        elif request.samples:
             self.batches.append(b"".join(request.samples))
             result = self.results.popleft() if self.results else result
         if result is not None:

@@ -80,6 +80,7 @@ async def test_delivery_is_cancelled_although_its_call_fails_at_that_moment(node
             raise failed("the node has stopped") from None
 
     publisher, answer = await attachment.publisher("/a"), getattr(node, method)
+    node.status.matched = method != "GetPublisher"  # Only a delivery without subscribers asks for the status.
     setattr(node, method, fail_when_cancelled)
     await cancel(publisher.deliver([b"a"]))
 

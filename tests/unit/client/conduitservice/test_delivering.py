@@ -34,9 +34,12 @@ async def test_nothing_is_sent_until_there_is_a_subscriber(node, publisher):
 
 
 async def test_subscriber_of_a_node_that_has_restarted_since_does_not_count(node, attachment, publisher):
+    node.status = pb.GetPublisherResponse(matched=True)
+    node.results.append({"refused": 3, "reason": "NO_AUDIENCE"})
     node.reports_status.clear()
     delivering = asyncio.create_task(publisher.deliver(SAMPLES))
     await eventually(lambda: node.status_calls, every=0)
+    node.batches.clear()
     await node.restart(attachment)
     node.status = pb.GetPublisherResponse(matched=False)
     node.reports_status.set()
@@ -54,8 +57,7 @@ async def test_subscriber_of_a_node_that_has_restarted_since_does_not_count(node
         pytest.param({"accepted": 3}, {"taken": 3, "lost": 1}, [b"abc"], 2, id="a session ended"),
         pytest.param({"accepted": 1, "refused": 2, "reason": "WINDOW_FULL"}, {"taken": 9}, [b"bc"], 1, id="no room"),
         pytest.param({"accepted": 1, "expired": 2}, {"taken": 1}, [b"bc"], 2, id="expired"),
-        pytest.param({"accepted": 3}, {}, [], 1, id="node of 0.8.0"),
-        pytest.param({"accepted": 3, "unmatched": 1}, {}, [b"abc"], 2, id="unmatched at a node of 0.8.0"),
+        pytest.param({"accepted": 3, "unmatched": 1}, {"taken": 2}, [b"c"], 2, id="unmatched"),
     ],
 )
 async def test_samples_are_repeated_from_the_first_in_doubt(node, publisher, result, drained, repeats, attempts):
@@ -95,11 +97,9 @@ async def test_confirmation_that_times_out_is_requested_again_without_repeating_
     assert (node.batches, len(node.drains)) == ([b"abc"], 2)
 
 
-@pytest.mark.parametrize(("answer", "attempts"), [({"suspended_peer": b""}, 1), ({}, 2)], ids=["current", "0.9.0"])
-async def test_loss_causes_a_repetition_only_if_the_node_cannot_skip(node, publisher, caplog, answer, attempts):
-    node.drain_results.append({"taken": 3, "lost": 3, **answer})
-    assert await publisher.deliver(SAMPLES, skip_suspended=True) == attempts
-    assert caplog.text.count("cannot skip suspended peers") == attempts - 1
+async def test_loss_of_a_skipped_peer_causes_no_repetition(node, publisher):
+    node.drain_results.append({"taken": 3, "lost": 3, "suspended_peer": b""})
+    assert await publisher.deliver(SAMPLES, skip_suspended=True) == 1
 
 
 async def test_samples_that_a_skipped_peer_owes_are_lost_with_the_attachment(node, attachment, publisher):

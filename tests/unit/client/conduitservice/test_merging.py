@@ -46,7 +46,8 @@ class Session:
 
     @property
     def written(self):
-        return [each.samples[:] for each in self._service.streams[-1].written[OPENING_REQUESTS:]]
+        requests = self._service.streams[-1].written[OPENING_REQUESTS:]
+        return [batch.samples[:] for request in requests for batch in (request, *request.more)]
 
 
 @pytest.fixture

@@ -20,7 +20,6 @@ SAMPLES = [b"a", b"b", b"c"]
 
 @pytest.fixture
 async def publisher(node, attachment):
-    node.reads_more = True
     publisher = await attachment.publisher("/a")
     await settle()
     node.streams[-1].written.clear()
@@ -37,15 +36,12 @@ def start(call, samples=SAMPLES):
     return [asyncio.create_task(call([sample])) for sample in samples]
 
 
-@pytest.mark.parametrize(("reads_more", "requests"), [(True, 1), (False, 3)], ids=["current", "0.9.0"])
-async def test_batches_keep_their_order_and_outcomes(node, attachment, publisher, reads_more, requests):
-    node.reads_more = reads_more
-    await node.restart(attachment)
+async def test_batches_keep_their_order_and_outcomes(node, publisher):
     node.results += [{"accepted": 1}, {"refused": 1, "reason": "SAMPLE_TOO_LARGE"}, {"dropped": 1}]
     results = await asyncio.gather(*start(publisher.publish))
     assert [(each.accepted, each.refused, each.dropped) for each in results] == [(1, 0, 0), (0, 1, 0), (0, 0, 1)]
     assert node.batches == SAMPLES
-    assert sum(bool(each.samples) for each in node.streams[-1].written) == requests
+    assert sum(bool(each.samples) for each in node.streams[-1].written) == 1
 
 
 async def test_large_batches_do_not_share_a_request(node, publisher):
@@ -272,7 +268,6 @@ async def test_cancelling_one_delivery_leaves_the_others(node, publisher):
 
 async def test_refused_delivery_waits_for_its_audience_without_sending(node, publisher):
     node.status = pb.GetPublisherResponse(matched=True)
-    node.results.append({"refused": 1, "reason": "NO_AUDIENCE"})
     delivering = asyncio.create_task(publisher.deliver([b"a"], durable=True))
     await eventually(lambda: node.status_calls > 2, every=0)
     assert [each.audience.durable for each in node.streams[-1].written] == [True]
@@ -287,18 +282,6 @@ async def test_resent_delivery_still_needs_its_audience(node, attachment, publis
     await node.restart(attachment)
     assert await delivering == 2
     assert all(each.HasField("audience") for each in node.streams[-1].written if each.samples)
-
-
-async def test_unwritten_delivery_is_checked_by_the_client_after_a_rollback(node, attachment, publisher):
-    [delivering] = start(publisher.deliver, [b"a"])
-    await asyncio.sleep(0)
-    publisher.lost()
-    node.reads_more, node.status = False, pb.GetPublisherResponse(matched=False)
-    await node.restart(attachment)
-    await eventually(lambda: node.status_calls or node.batches, every=0)
-    assert node.batches == []
-    node.status = pb.GetPublisherResponse(matched=True)
-    assert await delivering == 1
 
 
 async def test_drained_waits_for_the_calls_that_began_before_it(node, publisher):

@@ -1,4 +1,4 @@
-"""Clients up to 0.5.0 pass each response of a query to the program, so they must get no heartbeats."""
+"""A generated stub passes each response of a query to the program, so heartbeats are sent only on request."""
 
 from types import SimpleNamespace
 

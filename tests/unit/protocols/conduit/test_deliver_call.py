@@ -23,7 +23,6 @@ def new_call(*, durable=False, skip_suspended=False):
         pytest.param(AttemptReport(8, taken=8, has_reattached=True), True, 0, 2, id="a new attachment"),
         pytest.param(AttemptReport(8, taken=8, lost=1), False, 0, 2, id="a loss"),
         pytest.param(AttemptReport(8, taken=8, lost=1), True, 8, 1, id="the loss of a skipped peer"),
-        pytest.param(AttemptReport(8, taken=8, lost=1, node_can_skip=False), True, 0, 2, id="a loss at an old node"),
     ],
 )
 def test_attempt_delivers_the_samples_that_are_not_in_doubt(report, skip_suspended, delivered, attempts):

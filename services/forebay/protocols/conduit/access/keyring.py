@@ -5,9 +5,6 @@ A signed datagram does not say which device's key has signed it. So a few candid
 - the session at the datagram's source address;
 - the stream ID, a header field that the sender chooses at startup and that begins with a hash of its peer ID;
 - the peer ID in the datagram's first message, if that is a session message.
-
-Devices of release 0.10.0 or earlier put no such hash in their stream ID. Their stream ID identifies them only after an
-earlier datagram with it has been verified.
 """
 
 from __future__ import annotations
@@ -68,16 +65,11 @@ class Account:
     It includes the replay detection state and the device's latest source addresses.
     """
 
-    __slots__ = ("addresses", "device", "sender", "verifier")
+    __slots__ = ("addresses", "device", "verifier")
 
     def __init__(self, device: Device, verifier: DatagramVerifier) -> None:
         self.device = device
         self.verifier = verifier
-        self.sender = b""
-        """The bytes that identify the device's process in the header of its latest signed datagram.
-
-        They stay the same until the device restarts, so they help to find the key for its next datagram.
-        """
         self.addresses: deque[Hashable] = deque()
         """The device's latest source addresses, including that of its session. Empty for a device without a key."""
 
@@ -94,7 +86,6 @@ class Keyring:
         self._accounts: dict[tuple[str, bytes], Account] = {}
         self._by_peer_id: dict[bytes, list[Account]] = {}
         self._by_tag: dict[bytes, list[Account]] = {}
-        self._by_sender: dict[bytes, Account] = {}
         self._keyless: list[Device] = []
 
     def replace(self, devices: Sequence[Device]) -> dict[Account, Device]:
@@ -107,7 +98,6 @@ class Keyring:
         before, self._accounts = self._accounts, {}
         self._by_peer_id = {}
         self._by_tag = {}
-        self._by_sender = {}
         self._keyless = []
         for device in devices:
             identity = device.name, device.key
@@ -123,7 +113,6 @@ class Keyring:
             if device.key:
                 self._by_peer_id.setdefault(device.peer_id, []).append(account)
                 self._by_tag.setdefault(sender_tag(device.peer_id), []).append(account)
-                self._by_sender[account.sender] = account
             else:
                 self._keyless.append(account.device)
         return widened
@@ -155,7 +144,6 @@ class Keyring:
                 continue
             if not isinstance(content, Rejection):
                 account.device.key_id = key_id_of(datagram)
-                self._note_sender(account, sender_of(datagram))
             return account.device, content
         content = self._authenticator.verify(datagram)
         is_unknown = not names_device and (content is WRONG_HASH or content is UNKNOWN_KEY)
@@ -181,18 +169,8 @@ class Keyring:
     def _candidates(self, datagram: bytes, expected: Device | None) -> Iterator[Account]:
         if expected and expected.key and (account := self.account(expected)):
             yield account
-        sender = sender_of(datagram)
-        if account := self._by_sender.get(sender):
-            yield account
-        yield from self._by_peer_id.get(named_peer(datagram), ()) or self._by_tag.get(sender[:TAG_SIZE], ())
-
-    def _note_sender(self, account: Account, sender: bytes) -> None:
-        if sender == account.sender:
-            return
-        if self._by_sender.get(account.sender) is account:
-            del self._by_sender[account.sender]
-        account.sender = sender
-        self._by_sender.setdefault(sender, account)
+        tag = sender_of(datagram)[:TAG_SIZE]
+        yield from self._by_peer_id.get(named_peer(datagram), ()) or self._by_tag.get(tag, ())
 
 
 def named_peer(signed: bytes) -> bytes:

@@ -55,8 +55,7 @@ MAX_RUN_BYTES = MAX_FRAME - 64
 MAX_LEAD = 1024
 """Number of unacknowledged samples in flight above which a publisher pauses for a low-latency peer.
 
-The pause keeps the peer from being flooded. For example, a node of release 0.7.0 delivers only 4,096 samples for each
-read from its socket.
+The pause keeps the peer from being flooded. A burst could otherwise overflow the queues of its subscribers.
 """
 NEARBY_RTT = 0.010
 """Round-trip time, in seconds, below which the limit `MAX_LEAD` on samples in flight applies.

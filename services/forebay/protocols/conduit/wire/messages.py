@@ -87,7 +87,7 @@ class ResultStatus(IntEnum):
     FORBIDDEN = 64
     """The declaring device has no permission for this declaration.
 
-    This status is a Forebay extension. Releases before 0.10.0 treat it as OTHER.
+    This status is a Forebay extension.
     """
 
 

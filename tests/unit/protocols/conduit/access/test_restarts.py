@@ -2,7 +2,6 @@
 
 import pytest
 
-from forebay.protocols.conduit import authenticator
 from forebay.protocols.conduit.wire.authentication import UNKNOWN_KEY, WRONG_HASH
 from unit.protocols.conduit.access.plant import SHARED, Plant, device, key_of
 
@@ -32,20 +31,10 @@ def seconds_until_return(peer_id, key, **options):
     return plant.net.now - start
 
 
-@pytest.fixture
-def untagged(monkeypatch):
-    """Give peers stream IDs that do not derive from their names, as those of release 0.10.0 and earlier have."""
-    monkeypatch.setattr(authenticator, "sender_tag", lambda peer_id: peer_id[:3])
-
-
 @pytest.mark.parametrize("reliable", [True, False])
 def test_device_returns_as_quickly_as_a_holder_of_the_shared_key(reliable):
     own = seconds_until_return(b"oven", key_of("oven"), reliable=reliable)
     assert own == seconds_until_return(b"server", SHARED, reliable=reliable) < 1
-
-
-def test_device_without_a_tag_returns_after_the_lease(untagged):
-    assert LEASE - 1 < seconds_until_return(b"oven", key_of("oven")) < LEASE + 5
 
 
 def test_datagram_without_a_session_costs_one_hash_among_many_devices(monkeypatch):

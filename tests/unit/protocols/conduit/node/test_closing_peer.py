@@ -9,11 +9,10 @@ from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extra
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 
 RID, OTHER = 1, 2
-EARLIER = Extra.SELECTIVE_ACKS | Extra.FRAGMENTS | Extra.DISCARDS
-"""Extensions of a node of 0.9.0."""
+WITHOUT_LOSSES = Extra.SELECTIVE_ACKS | Extra.FRAGMENTS | Extra.DISCARDS
 
 
-def start(net, name, group=None, offered=EARLIER | Extra.LOSSES):
+def start(net, name, group=None, offered=WITHOUT_LOSSES | Extra.LOSSES):
     session = {"extras": Extras(offered, LONG_NUMBER_BITS, 1 << 20)}
     return net.start(name, group=group, peers=() if name == "source" else ["source"], lease=60, session=session)
 
@@ -71,7 +70,7 @@ def test_samples_are_lost_if_all_subscribers_are_closing(group, size, names):
     assert not source.listener.discards
 
 
-def closing_subscriber(offered=EARLIER | Extra.LOSSES):
+def closing_subscriber(offered=WITHOUT_LOSSES | Extra.LOSSES):
     """Return a network, a source with these extensions, its publisher, and its closing subscriber."""
     net = SimNet(impairments=Impairments(delay=(0.3, 0.3)))
     source, closing = start(net, "source", offered=offered), start(net, "closing")
@@ -119,7 +118,7 @@ def test_sample_is_unmatched_if_the_subscriber_that_is_not_closing_discards_it_t
 
 
 def test_sender_ignores_the_loss_flag_unless_it_was_negotiated():
-    net, source, publisher, closing = closing_subscriber(EARLIER)
+    net, source, publisher, closing = closing_subscriber(WITHOUT_LOSSES)
     (peer,) = closing.node.sessions.peers
     peer.extras = peer.extras._replace(offered=peer.extras.offered | Extra.LOSSES)
     source.write(publisher, b"refused")
@@ -157,9 +156,9 @@ def test_samples_for_a_subscription_that_had_ended_before_are_only_unmatched():
     assert (source.node.publisher(publisher).discarded, lost(source)) == (1, 0)
 
 
-def test_earlier_release_gets_no_acknowledgement_and_reports_the_loss_when_the_session_ends():
+def test_sender_without_the_extension_gets_no_acknowledgement_and_reports_the_loss_at_the_end():
     net = SimNet()
-    source, closing = start(net, "source", offered=EARLIER), start(net, "closing")
+    source, closing = start(net, "source", offered=WITHOUT_LOSSES), start(net, "closing")
     publisher = source.publish(RID)
     subscribe(closing)
     net.run(2)

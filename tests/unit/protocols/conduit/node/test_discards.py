@@ -12,11 +12,10 @@ from forebay.protocols.conduit.wire.messages import SubscriptionMode
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 
 RID, OTHER = 1, 2
-EARLIER = Extra.SELECTIVE_ACKS | Extra.FRAGMENTS | Extra.QUERIES
-"""Extensions of a node before 0.9.0."""
+WITHOUT_DISCARDS = Extra.SELECTIVE_ACKS | Extra.FRAGMENTS | Extra.QUERIES
 
 
-def start(net, name, group=None, offered=EARLIER | Extra.DISCARDS):
+def start(net, name, group=None, offered=WITHOUT_DISCARDS | Extra.DISCARDS):
     session = {"extras": Extras(offered, LONG_NUMBER_BITS, 1 << 20)}
     return net.start(name, group=group, peers=() if name == "source" else ["source"], lease=60, session=session)
 
@@ -163,7 +162,7 @@ def test_pull_buffer_counts_as_taken():
 
 def test_receiver_reports_a_discard_itself_if_the_sender_lacks_the_extension():
     net = SimNet()
-    source, hub = start(net, "source", offered=EARLIER), start(net, "hub")
+    source, hub = start(net, "source", offered=WITHOUT_DISCARDS), start(net, "hub")
     publisher, subscription = source.publish(RID), hub.subscribe(RID)
     net.run(2)
     leave(hub, subscription)
