@@ -131,7 +131,7 @@ class QueueReader(Source):
 
     def _update(self, queue: pb.GetQueueResponse) -> None:
         self._stores_transients |= queue.status.always_persistent
-        if not queue.now_ms:
+        if not queue.now_ms:  # A queue that is not running reports no time.
             return
         ttl = queue.ttl_ms if queue.HasField("ttl_ms") else None
         if self._offset is None:

@@ -285,7 +285,7 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
             "KEY",
             "Routing key to publish with. Default: each message's own.",
             attribute="address",
-            aliases=("--address",),
+            aliases=("--address",),  # The operator of 0.11.0 passes it.
         ),
         Option("--to-exchange", "NAME", "Publish to this exchange."),
         Option("--to-queue", "NAME", "Publish only to this queue."),

@@ -17,7 +17,7 @@ class StoredBytes(NamedTuple):
 def total_stored_bytes(figures: Mapping[str, Any]) -> StoredBytes | None:
     """Return the total Redis size of all backlogs before and after a `compact-spill` job, from its statistics.
 
-    Returns None for other jobs and for Spark images before 0.7.0, which do not report these sizes.
+    Returns None for other jobs, which do not report these sizes.
     """
     return StoredBytes(figures[BEFORE], figures[AFTER]) if BEFORE in figures and AFTER in figures else None
 

@@ -130,7 +130,7 @@ async def test_delayed_message_that_predates_the_queue_ttl_is_still_delivered(de
     assert await bodies(target, "out", 1) == [b"old"]
 
 
-async def test_clock_skew_of_an_older_store_does_not_expire_messages_early(deployment, target, monkeypatch):
+async def test_clock_skew_expires_nothing_early_while_the_store_reports_no_time(deployment, target, monkeypatch):
     describe = QueueProcess.describe
 
     def without_clock(self):

@@ -65,7 +65,7 @@ async def stream_backup(kind: str, address: str, tls: Path | None, write: Callab
             async with BackupClient.connect(address, tls) as client:
                 await client.backup(receive, kind)
     except UnimplementedError as error:
-        remedy = "Only Stores and Outfeeds support backups. Check the address, or upgrade the service."
+        remedy = "Only Stores and Outfeeds support backups. Check the address."
         raise CliError(f"the service at {address} does not support backups", remedy) from error
 
 

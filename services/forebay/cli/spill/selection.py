@@ -27,7 +27,6 @@ def select_spill(manifests: Manifests, name: str) -> SpillSelection:
     is preferred.
 
     If `name` is empty, the only Spill that can have backlogs is selected, or else the only Spill that Outfeeds use.
-    Outfeeds are preferred for compatibility with releases in which the command supported no other service.
 
     Raises `InputError` if nothing matches or the choice is still ambiguous.
     """

@@ -23,7 +23,7 @@ from forebay.client.store.tables import (
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.plurals import Count
 from forebay.util.printable import printable_line
-from forebay.util.queue_depth import total_bytes, total_messages
+from forebay.util.queue_depth import total_messages
 
 _STATE = pb.QueueStatus.DESCRIPTOR.fields_by_name["state"]
 _GAUGES = ("ready", "unacked", "consumers")
@@ -75,7 +75,7 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
     state = "stalled" if queue.stall else enum_name(_STATE, queue.state)
-    return (queue.name, state, *gauges, total_bytes(queue), *counts)
+    return (queue.name, state, *gauges, queue.message_bytes, *counts)
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:

@@ -36,7 +36,7 @@ from forebay.console.widgets import Badge, Cell, Code, Number, Table, counter_fa
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.monitoring.status_page import Health
 from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
-from forebay.util.queue_depth import total_bytes, total_messages
+from forebay.util.queue_depth import total_messages
 
 HEALTH = {pb.QUEUE_STATE_RUNNING: Health.OK, pb.QUEUE_STATE_CRASHED: Health.FAILED}
 
@@ -82,7 +82,7 @@ def facts(item: Item) -> dict[str, Cell]:
         "Operator policy": status.operator_policy,
         "Durable": "yes" if status.durable else "no",
         "Claimed by": status.claimed_by,
-        "Size": Number(total_bytes(status), "bytes"),
+        "Size": Number(status.message_bytes, "bytes"),
         "Oldest message": format_time(status.head_time.seconds),
         "Waiting for their commit": status.arriving or "",
         "Waiting for their ordering key": status.waiting_for_key or "",

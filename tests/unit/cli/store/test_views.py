@@ -15,12 +15,12 @@ def status(**more):
 
 
 def test_queue_row_shows_state_depth_and_counters():
-    row = queue_row(status(consumers=2, ready_bytes=100, unacked_bytes=20))
+    row = queue_row(status(consumers=2, message_bytes=120))
     assert row == ("orders", "running", 5, 1, 2, 120, 10, 5, 4, 0)
 
 
 @pytest.mark.parametrize("origin", [{"resource": "orders"}, {"declaration": {}}], ids=["resource", "declared"])
-async def test_total_follows_the_columns_of_earlier_releases(origin, monkeypatch, capsys):
+async def test_total_is_the_last_column(origin, monkeypatch, capsys):
     store = AsyncMock(**{"queues.return_value": [status(delayed=3, **origin)]})
     monkeypatch.setattr("forebay.cli.store.views.connect", lambda *_: nullcontext(store))
     await show_queues("", None, Output.TABLE)
