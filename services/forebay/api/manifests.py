@@ -1,7 +1,7 @@
 """Parses and validates manifests, from files or from a configuration document sent to a service.
 
 In files, every violation is an error. A configuration document may come from a newer operator, so there an unknown
-field is only a warning, and one invalid resource does not affect the others.
+field, role or `@` principal is only a warning, and one invalid resource does not affect the others.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 from pydantic import ValidationError
 
+from forebay.api.access.unknown_words import unknown_words
 from forebay.api.batch_cache import BatchCache, content_key
 from forebay.api.document import Document
 from forebay.api.errors import ManifestError, SecretError
@@ -20,7 +21,7 @@ from forebay.api.manifest_files import find_documents
 from forebay.api.secret_manifests import is_secret, read_secret
 from forebay.api.secrets import OptionalReference, Secrets, key_lists, references, secret_value
 from forebay.api.store_names import foreign_namespace, name_violations
-from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference
+from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference, Service
 from forebay.api.violations import Path as FieldPath
 from forebay.api.violations import Violation, suggestion, unknown_fields, violations
 
@@ -63,7 +64,7 @@ class ParsedManifest:
     """
     violations: list[Violation] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
-    """One line for each unknown field that was ignored."""
+    """One line for each unknown field, role or `@` principal that was ignored."""
     parents: dict[str, tuple[str, str]] = field(default_factory=dict)
     """Kind and name of each resource that this one depends on, by the spec field that refers to it."""
 
@@ -192,7 +193,10 @@ def read_objects(values: Sequence[object]) -> list[ParsedManifest]:
 
 
 def read_object(value: object, *, lenient: bool = False) -> ParsedManifest:
-    """Parse one manifest without checking its references. `lenient` turns unknown fields into warnings."""
+    """Parse one manifest without checking its references.
+
+    `lenient` turns unknown fields, roles and `@` principals into warnings.
+    """
     if not isinstance(value, dict):
         return ParsedManifest(
             violations=[Violation((), "is not a mapping; a manifest needs apiVersion, kind, metadata and spec")]
@@ -210,6 +214,12 @@ def read_object(value: object, *, lenient: bool = False) -> ParsedManifest:
         if unknown:
             return _read_without(unknown, value)
         parsed.violations += violations(error, model)
+    if isinstance(parsed.resource, Service):
+        # Not a rule of the models: a stored configuration with such a word must stay readable, to revoke access.
+        if lenient:
+            parsed.warnings += map(str, unknown_words(parsed.resource))
+        elif words := list(unknown_words(parsed.resource)):
+            parsed.resource, parsed.violations = None, words
     return parsed
 
 

@@ -4,8 +4,7 @@ from collections.abc import Iterator, Sequence
 
 from forebay.api.access.expansion import rules_of, with_named_clients
 from forebay.api.access.exports import describe_conflict, refused_exports, unlisted_entries
-from forebay.api.access.principals import CLIENTS, FOREBAY, KUBECTL, client_principal
-from forebay.api.access.roles import ROLE_PREFIX, ROLES
+from forebay.api.access.principals import FOREBAY, KUBECTL, client_principal
 from forebay.api.conditions import AllOf
 from forebay.api.v1alpha1 import Service, Shovel
 from forebay.api.warning_rules import WarningRule, how_to_ignore
@@ -20,8 +19,6 @@ def access_warnings(services: Sequence[Service]) -> Iterator[tuple[Service, Warn
     for service in services:
         for problem, remedy in (*unlisted_entries(service), *_export_conflicts(service, services)):
             yield service, WarningRule(service.kind, "clientNamespaces", AllOf(), problem, remedy)
-        for warning in _unknown_words(service):
-            yield service, warning
         refused = refused_exports(service, exported)
         clients = [client for client in restricted if client not in refused and _is_open(service, client)]
         # The methods of a Shovel only show its status.
@@ -71,20 +68,3 @@ def _open_to(service: Service, clients: Sequence[str], restricting: Service) -> 
         problem += f" ({others:,} more: see `kubectl forebay clients --all`)"
     remedy = f'allow only "{FOREBAY}" and the clients of this {service.kind}, or {how_to_ignore("access")}'
     return WarningRule(service.kind, "access", AllOf(), problem, remedy)
-
-
-def _unknown_words(service: Service) -> Iterator[WarningRule]:
-    """Yield warnings about unknown `@` principals and roles.
-
-    They are not errors, because earlier releases accept them.
-    """
-    words, roles = (CLIENTS, FOREBAY), ROLES[service.kind]
-    unknown: dict[str, str] = {}
-    for rule in service.spec.access:
-        if rule.principal.startswith("@") and rule.principal not in words:
-            unknown[rule.principal] = ", ".join(words)
-        for method in rule.methods:
-            if method.startswith(ROLE_PREFIX) and method not in roles:
-                unknown[method] = ", ".join(roles)
-    for word, known in unknown.items():
-        yield WarningRule(service.kind, "access", AllOf(), f"{word} matches nothing here", f"use one of {known}")

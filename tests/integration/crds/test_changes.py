@@ -140,3 +140,48 @@ async def test_stored_malformed_address_blocks_neither_edits_nor_the_status(apis
     await eventually(lambda: not accepts("--dry-run=server", externalIp="1::2::4"), every=0.5)
     assert accepts(externalIp="1::2::3", url="udp://b:1")
     kubectl("patch", "forwarder/old", "--subresource=status", "--type=merge", '-p={"status":{"observedGeneration":2}}')
+
+
+@pytest.mark.parametrize(
+    ("rule", "problem"),
+    [
+        ({"principal": "@client"}, "the principal @client is unknown; use one of @clients, @forebay"),
+        ({"principal": "a", "methods": ["Get", "role/reader"]}, "the role role/reader is unknown; use one of role/"),
+    ],
+)
+@pytest.mark.parametrize("kind", ["Store", "Router"])
+def test_unknown_word_in_an_access_rule_is_rejected(server, changed, kind, rule, problem):
+    valid = {"principal": "@clients", "methods": ["role/sender"]}
+    head = {"apiVersion": "forebay.dev/v1alpha1", "kind": kind, "metadata": {"name": "new"}}
+    spec = {"access": [valid, rule]}
+    updates = (changed(kind, old, spec) for old in ({}, {"access": [valid]}))
+    for refusal in server.refusal(head | {"spec": spec}), *updates:
+        assert "spec.access: " in refusal
+        assert problem in refusal
+
+
+async def test_stored_unknown_role_blocks_only_edits_of_the_access_rules(apiserver):
+    def set_rules(rules):
+        patch = [
+            {"op": "add", "path": "/spec/versions/0/schema/openAPIV3Schema/x-kubernetes-validations", "value": rules}
+        ]
+        kubectl("patch", "crd", "announcers.forebay.dev", "--type=json", "-p", json.dumps(patch))
+
+    def accepts(*options, **spec):
+        body = {"apiVersion": "forebay.dev/v1alpha1", "kind": "Announcer", "metadata": {"name": "old"}}
+        try:
+            return kubectl("apply", *options, "-f", "-", stdin=json.dumps(body | {"spec": spec}))
+        except KubectlError:
+            return False
+
+    kubectl = partial(apiserver.admin.kubectl, "-n", apiserver.namespace("stored-role"))
+    [version] = json.loads(kubectl("get", "crd", "announcers.forebay.dev", "-o=json"))["spec"]["versions"]
+    rules = version["schema"]["openAPIV3Schema"]["x-kubernetes-validations"]
+    stored = [{"principal": "@clients", "methods": ["role/reader"]}, {"principal": "@forebay"}]
+    set_rules([rule for rule in rules if rule["fieldPath"] != ".spec.access"])
+    await eventually(lambda: accepts(access=stored, clients=["till", "kiosk"]), every=0.5)
+    set_rules(rules)
+    await eventually(lambda: not accepts("--dry-run=server", access=stored[:1]), every=0.5)
+    assert accepts(access=stored, clients=["till"])
+    kubectl("patch", "announcer/old", "--subresource=status", "--type=merge", '-p={"status":{"observedGeneration":2}}')
+    assert accepts(access=[{"principal": "@clients", "methods": ["role/receiver"]}])

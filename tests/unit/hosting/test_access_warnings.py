@@ -53,13 +53,6 @@ def test_client_that_no_service_restricts_causes_no_warning(spec):
     assert warnings(manifest("Router", **spec), manifest("Store", clients=["till"])) == []
 
 
-def test_misspelled_word_or_role_is_named():
-    assert warnings(manifest("Store", access=[{"principal": "@client", "methods": ["role/reader"]}])) == [
-        "Store/main: spec.access: @client matches nothing here; use one of @clients, @forebay",
-        "Store/main: spec.access: role/reader matches nothing here; use one of role/sender, role/receiver, role/viewer",
-    ]
-
-
 def test_overlay_of_the_tour_restricts_every_service_and_causes_no_warning():
     tour = CHECKOUT / "examples" / "tour"
     overlay = yaml.safe_load_all((tour / "access" / "rules.yaml").read_text())

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a26c312eac124da364bb17bebe319051daa7fa73fc8c2b28cfe8dd2ac615e654
+    forebay.dev/checksum: sha256:4a6daf6e8b79c19eaefefc275f522a4f85bd9ebbe672b299940ce8a91af2c7f8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2149,6 +2149,24 @@ spec:
         - rule: oldSelf.hasValue() || self.metadata.name.matches("^[^0-9]")
           message: must start with a letter, as the name of a Service does
           fieldPath: .metadata.name
+          optionalOldSelf: true
+        - rule: '!has(self.spec.access) || size(self.spec.access.map(rule, rule.principal.startsWith("@") && !(rule.principal
+            in ["@clients", "@forebay"]) ? [rule.principal] : []).filter(words, size(words) > 0)) == 0 || (oldSelf.hasValue()
+            && has(oldSelf.value().spec.access) && self.spec.access == oldSelf.value().spec.access)'
+          message: has an unknown principal; use one of @clients, @forebay
+          fieldPath: .spec.access
+          messageExpression: '"the principal %s is unknown; use one of @clients, @forebay".format([self.spec.access.map(rule,
+            rule.principal.startsWith("@") && !(rule.principal in ["@clients", "@forebay"]) ? [rule.principal] : []).filter(words,
+            size(words) > 0)[0][0]])'
+          optionalOldSelf: true
+        - rule: '!has(self.spec.access) || size(self.spec.access.map(rule, rule.methods.filter(name, name.startsWith("role/")
+            && !(name in ["role/sender", "role/receiver", "role/viewer"]))).filter(words, size(words) > 0)) == 0 || (oldSelf.hasValue()
+            && has(oldSelf.value().spec.access) && self.spec.access == oldSelf.value().spec.access)'
+          message: has an unknown role; use one of role/sender, role/receiver, role/viewer
+          fieldPath: .spec.access
+          messageExpression: '"the role %s is unknown; use one of role/sender, role/receiver, role/viewer".format([self.spec.access.map(rule,
+            rule.methods.filter(name, name.startsWith("role/") && !(name in ["role/sender", "role/receiver", "role/viewer"]))).filter(words,
+            size(words) > 0)[0][0]])'
           optionalOldSelf: true
     selectableFields:
     - jsonPath: .spec.spillRef.name

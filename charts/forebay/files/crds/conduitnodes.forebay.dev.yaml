@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:fae1bdc4bd7852faa2abc0089dbd78f3f0013a6590b2dd006a55f28d0967cf6b
+    forebay.dev/checksum: sha256:479ca4925d3f65f525e6d9f114fec3e9e6c438d07b471b8c54365bd0f031156e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2969,6 +2969,24 @@ spec:
         - rule: oldSelf.hasValue() || self.metadata.name.matches("^[^0-9]")
           message: must start with a letter, as the name of a Service does
           fieldPath: .metadata.name
+          optionalOldSelf: true
+        - rule: '!has(self.spec.access) || size(self.spec.access.map(rule, rule.principal.startsWith("@") && !(rule.principal
+            in ["@clients", "@forebay"]) ? [rule.principal] : []).filter(words, size(words) > 0)) == 0 || (oldSelf.hasValue()
+            && has(oldSelf.value().spec.access) && self.spec.access == oldSelf.value().spec.access)'
+          message: has an unknown principal; use one of @clients, @forebay
+          fieldPath: .spec.access
+          messageExpression: '"the principal %s is unknown; use one of @clients, @forebay".format([self.spec.access.map(rule,
+            rule.principal.startsWith("@") && !(rule.principal in ["@clients", "@forebay"]) ? [rule.principal] : []).filter(words,
+            size(words) > 0)[0][0]])'
+          optionalOldSelf: true
+        - rule: '!has(self.spec.access) || size(self.spec.access.map(rule, rule.methods.filter(name, name.startsWith("role/")
+            && !(name in ["role/sender", "role/receiver", "role/viewer"]))).filter(words, size(words) > 0)) == 0 || (oldSelf.hasValue()
+            && has(oldSelf.value().spec.access) && self.spec.access == oldSelf.value().spec.access)'
+          message: has an unknown role; use one of role/sender, role/receiver, role/viewer
+          fieldPath: .spec.access
+          messageExpression: '"the role %s is unknown; use one of role/sender, role/receiver, role/viewer".format([self.spec.access.map(rule,
+            rule.methods.filter(name, name.startsWith("role/") && !(name in ["role/sender", "role/receiver", "role/viewer"]))).filter(words,
+            size(words) > 0)[0][0]])'
           optionalOldSelf: true
     selectableFields:
     - jsonPath: .spec.spillRef.name

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0e5aa432b8cbabbb5c17ec89dabbb2cab2ae48a6e2e97ea9b6a1f364c3b926ea
+    forebay.dev/checksum: sha256:d90dd7e6ea4d0a93f114685fa9eeb8b3c06c15813efd0ad64fbc9c9401945f0f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2103,4 +2103,21 @@ spec:
         - rule: oldSelf.hasValue() || self.metadata.name.matches("^[^0-9]")
           message: must start with a letter, as the name of a Service does
           fieldPath: .metadata.name
+          optionalOldSelf: true
+        - rule: '!has(self.spec.access) || size(self.spec.access.map(rule, rule.principal.startsWith("@") && !(rule.principal
+            in ["@clients", "@forebay"]) ? [rule.principal] : []).filter(words, size(words) > 0)) == 0 || (oldSelf.hasValue()
+            && has(oldSelf.value().spec.access) && self.spec.access == oldSelf.value().spec.access)'
+          message: has an unknown principal; use one of @clients, @forebay
+          fieldPath: .spec.access
+          messageExpression: '"the principal %s is unknown; use one of @clients, @forebay".format([self.spec.access.map(rule,
+            rule.principal.startsWith("@") && !(rule.principal in ["@clients", "@forebay"]) ? [rule.principal] : []).filter(words,
+            size(words) > 0)[0][0]])'
+          optionalOldSelf: true
+        - rule: '!has(self.spec.access) || size(self.spec.access.map(rule, rule.methods.filter(name, name.startsWith("role/")
+            && !(name in ["role/viewer"]))).filter(words, size(words) > 0)) == 0 || (oldSelf.hasValue() && has(oldSelf.value().spec.access)
+            && self.spec.access == oldSelf.value().spec.access)'
+          message: has an unknown role; use one of role/viewer
+          fieldPath: .spec.access
+          messageExpression: '"the role %s is unknown; use one of role/viewer".format([self.spec.access.map(rule, rule.methods.filter(name,
+            name.startsWith("role/") && !(name in ["role/viewer"]))).filter(words, size(words) > 0)[0][0]])'
           optionalOldSelf: true

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:34943a36ae7adb175ec63cee2653cae81b8ba194ae606bc8a8661f6d784930fc
+    forebay.dev/checksum: sha256:f1d6893c6a0b7e1b8db50518690fd7e53ecdf4a5f4fa9a6bf8445615a8536b39
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2880,4 +2880,22 @@ spec:
         - rule: oldSelf.hasValue() || self.metadata.name.matches("^[^0-9]")
           message: must start with a letter, as the name of a Service does
           fieldPath: .metadata.name
+          optionalOldSelf: true
+        - rule: '!has(self.spec.access) || size(self.spec.access.map(rule, rule.principal.startsWith("@") && !(rule.principal
+            in ["@clients", "@forebay"]) ? [rule.principal] : []).filter(words, size(words) > 0)) == 0 || (oldSelf.hasValue()
+            && has(oldSelf.value().spec.access) && self.spec.access == oldSelf.value().spec.access)'
+          message: has an unknown principal; use one of @clients, @forebay
+          fieldPath: .spec.access
+          messageExpression: '"the principal %s is unknown; use one of @clients, @forebay".format([self.spec.access.map(rule,
+            rule.principal.startsWith("@") && !(rule.principal in ["@clients", "@forebay"]) ? [rule.principal] : []).filter(words,
+            size(words) > 0)[0][0]])'
+          optionalOldSelf: true
+        - rule: '!has(self.spec.access) || size(self.spec.access.map(rule, rule.methods.filter(name, name.startsWith("role/")
+            && !(name in ["role/sender", "role/receiver", "role/viewer"]))).filter(words, size(words) > 0)) == 0 || (oldSelf.hasValue()
+            && has(oldSelf.value().spec.access) && self.spec.access == oldSelf.value().spec.access)'
+          message: has an unknown role; use one of role/sender, role/receiver, role/viewer
+          fieldPath: .spec.access
+          messageExpression: '"the role %s is unknown; use one of role/sender, role/receiver, role/viewer".format([self.spec.access.map(rule,
+            rule.methods.filter(name, name.startsWith("role/") && !(name in ["role/sender", "role/receiver", "role/viewer"]))).filter(words,
+            size(words) > 0)[0][0]])'
           optionalOldSelf: true

@@ -11,6 +11,9 @@ FOREBAY = "@forebay"
 
 They are the kubectl plugin, and the Shovels, Compactions and ScheduledBackups of the namespace.
 """
+RESERVED_PREFIX = "@"
+RESERVED_WORDS = (CLIENTS, FOREBAY)
+"""The only principals that may start with `RESERVED_PREFIX`."""
 NOBODY = "nobody.invalid"
 """A placeholder principal that matches no caller.
 

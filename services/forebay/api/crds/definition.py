@@ -1,8 +1,11 @@
 """Builds the CustomResourceDefinition of a resource kind, including its `kubectl get` columns."""
 
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from forebay import __version__
+from forebay.api.access.principals import RESERVED_PREFIX, RESERVED_WORDS
+from forebay.api.access.roles import ROLE_PREFIX, ROLES
 from forebay.api.crd_release import release_sentence
 from forebay.api.crds import cel
 from forebay.api.crds.fields import field_type_at
@@ -308,7 +311,7 @@ def _schema(kind: type[Resource], status: type[Status]) -> Schema:
             # Without a status, GitOps tools take a resource that no operator has seen for finished.
             "status": {"description": status.__doc__, "default": {"observedGeneration": 0}} | object_schema(status),
         },
-        **validations_schema([_name(kind), *_service_name(kind, spec), *_unreserved_name(kind)]),
+        **validations_schema([_name(kind), *_service_name(kind, spec), *_unreserved_name(kind), *_access_words(kind)]),
     }
 
 
@@ -335,6 +338,37 @@ def _unreserved_name(kind: type[Resource]) -> list[Validation]:
     rule = f"!self.metadata.name.endsWith({cel.literal(TEAM_SUFFIX)})"
     message = f"must not end in {TEAM_SUFFIX}, which is reserved"
     return [Validation(rule, message, "metadata.name", only_on_create=True)] if kind.__name__ in NAME_FIELDS else []
+
+
+def _access_words(kind: type[Resource]) -> list[Validation]:
+    """Return the CRD rules that refuse unknown `@` principals and roles, if the kind is a service.
+
+    A stored `spec.access` is accepted while it is unchanged, so that its resource can still be edited and get a status.
+    """
+    if not (roles := ROLES.get(kind.__name__)):
+        return []
+    rules = "self.spec.access"
+    unchanged = f"oldSelf.hasValue() && has(oldSelf.value().spec.access) && {rules} == oldSelf.value().spec.access"
+
+    def is_unknown(word: str, prefix: str, known: Iterable[str]) -> str:
+        return f"{word}.startsWith({cel.literal(prefix)}) && !({word} in {cel.literals(known)})"
+
+    def validation(subject: str, words: str, known: Iterable[str]) -> Validation:
+        """Return the rule that the expression `words`, a rule's unknown words, is empty for every rule."""
+        remedy, found = f"use one of {', '.join(known)}", f"{rules}.map(rule, {words}).filter(words, size(words) > 0)"
+        return Validation(
+            f"!has({rules}) || size({found}) == 0 || ({unchanged})",
+            f"has an unknown {subject}; {remedy}",
+            "spec.access",
+            message_expression=f"{cel.literal(f'the {subject} %s is unknown; {remedy}')}.format([{found}[0][0]])",
+            reads_old=True,
+        )
+
+    principal = is_unknown("rule.principal", RESERVED_PREFIX, RESERVED_WORDS)
+    return [
+        validation("principal", f"{principal} ? [rule.principal] : []", RESERVED_WORDS),
+        validation("role", f"rule.methods.filter(name, {is_unknown('name', ROLE_PREFIX, roles)})", roles),
+    ]
 
 
 def _name(kind: type[Resource]) -> Validation:

@@ -66,11 +66,16 @@ class Validation(NamedTuple):
 
     Otherwise, an existing resource that breaks it could not be updated, and could not even get a status.
     """
+    message_expression: str = ""
+    """CEL expression for a message that quotes the invalid value. `message` is used if it fails."""
+    reads_old: bool = False
+    """Whether `rule` reads `oldSelf`, which has no value when a resource is created."""
 
     def body(self) -> dict[str, Any]:
         """Return the entry as it appears in a schema."""
         path = f".{self.field}" if self.field else ""
         body: dict[str, Any] = {"rule": self.rule, "message": self.message, "reason": self.reason, "fieldPath": path}
+        body |= {"messageExpression": self.message_expression, "optionalOldSelf": self.reads_old}
         if self.only_on_create:
             body |= {"rule": f"oldSelf.hasValue() || {self.rule}", "optionalOldSelf": True}
         return {name: value for name, value in body.items() if value}

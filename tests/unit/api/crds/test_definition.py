@@ -154,6 +154,6 @@ def test_resource_that_no_operator_has_seen_has_an_outdated_status():
 
 @pytest.mark.parametrize(("kind", "check"), [("Store", "^[^0-9]"), ("StoreQueue", ".forebay-team")])
 def test_name_restriction_exempts_existing_resources(kind, check):
-    _, rule = version(definition(KINDS[kind]))["schema"]["openAPIV3Schema"]["x-kubernetes-validations"]
+    _, rule, *_ = version(definition(KINDS[kind]))["schema"]["openAPIV3Schema"]["x-kubernetes-validations"]
     assert rule["optionalOldSelf"]
     assert check in rule["rule"].partition("oldSelf.hasValue() || ")[2]
