@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from forebay.store import upgrades
 from forebay.store.broker import records as broker
 from forebay.store.broker.record_kind import RecordKind
 from forebay.store.mqtt import records as mqtt
@@ -97,4 +98,4 @@ def test_fields_that_a_later_release_adds_to_an_owner_are_ignored():
     for value in recorded(broker.FORWARDING).values():
         extended = changing_json(lambda owners: [*map(longer, owners)])(value)
         assert broker.decode_owners(extended) == broker.decode_owners(value)
-        assert not broker.has_former_owners(extended)
+        assert not upgrades.has_former_owners(extended)

@@ -18,6 +18,7 @@ from forebay.lifecycle.report import DetachedData
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FailedPreconditionError, FieldViolation, NotFoundError
 from forebay.runtime.tasks import in_thread
+from forebay.store import upgrades
 from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings
@@ -256,6 +257,7 @@ class QueueBackend(LifecycleBackend):
                 raise FailedPreconditionError(problem, reason="TARGET_NOT_EMPTY")
         elif declaration := saved_declaration(entry.spec):
             declaration.name = name
+            upgrades.drop_invalid_arguments(declaration)
         if declaration:
             await queues.create(declaration, data=entry)
         return declaration is not None

@@ -11,6 +11,7 @@ from forebay.lifecycle.manager import LifecycleManager
 from forebay.runtime.clock import Clock
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
+from forebay.store import upgrades
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.amqp.connection import AmqpConnection
 from forebay.store.amqp.routes import Routes
@@ -89,11 +90,12 @@ class ServingStore:
 
     async def load(self) -> None:
         """Recover the clients' durable state: declared queues, exchanges, bindings and MQTT subscriptions."""
-        await self.broker.load(self._tasks)
+        await self.broker.load(self._tasks, upgrades.convert_declared_queues)
         self.imports.load()
-        self.broker.route_owners.load(self.imports.has_declared)
+        upgrades.convert_binding_owners(self.broker.exchanges, self.imports.has_declared)
         self._disk.load()
         await self.mqtt.load()
+        upgrades.record_mqtt_hosts(self.mqtt, self._connections.authenticator.principal)
         await self._management.open()
 
     def serve(self, spec: StoreSpec) -> None:

@@ -7,6 +7,7 @@ from math import inf
 from forebay.lifecycle.report import DetachedDataReport
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import SystemClock
+from forebay.store import upgrades
 from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.amqp.routes import Routes
 from forebay.store.broker.broker import Broker
@@ -145,7 +146,7 @@ class BrokerHarness(HubHarness):
         self.routes = Routes(self.broker.topology)
         self.mqtt = MqttServer(self.broker, self.clock, lambda *_: FakeUser(), lambda *_: None)
         hub.router.rules.append(self.mqtt.admission)
-        await self.broker.load(self.tasks)
+        await self.broker.load(self.tasks, upgrades.convert_declared_queues)
         await self.mqtt.load()
         hub.letters.loading = False
         self.mqtt.start(self.tasks)

@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store import upgrades
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.broker.arguments import binding_of
 from forebay.store.broker.route_owners import Access
@@ -84,7 +85,7 @@ async def test_binding_of_an_administrator_never_depends_on_users_that_repeat_it
 async def test_stored_owner_counts_only_if_it_created_the_binding(core, record, is_imported, suspended):
     await core.session().bind(BINDING)
     core.broker.exchanges.set_owners(binding_of(BINDING), json.dumps(record).encode())
-    core.broker.route_owners.load(lambda _: is_imported)
+    upgrades.convert_binding_owners(core.broker.exchanges, lambda _: is_imported)
     core.broker.route_owners.review(Access(users({"a": "worker", "b": "worker"}), []))
     assert core.broker.topology.is_suspended(binding_of(BINDING)) == suspended
 
@@ -94,7 +95,7 @@ async def test_upgrade_resumes_no_binding_whose_grant_is_revoked(core, presumed,
     binding = pb.Binding(exchange="amq.topic", destination="orders", routing_key="news")
     await core.session().bind(binding)
     core.broker.exchanges.set_owners(binding_of(binding), json.dumps([["a", "red", True, presumed]]).encode())
-    core.broker.route_owners.load(lambda _: is_imported)
+    upgrades.convert_binding_owners(core.broker.exchanges, lambda _: is_imported)
     suspended = []
     for read in ([], ["news"], []):
         core.broker.route_owners.review(

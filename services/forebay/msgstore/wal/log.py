@@ -158,10 +158,6 @@ class WriteAheadLog:
         found.size = file.size()
         self.files = [*self.files, found]
 
-    def ends_before(self, number: int, size: int) -> bool:
-        """Return whether recovery found that the log file `number` is shorter than `size` bytes."""
-        return any(file.number == number and file.size < size for file in self.files if file is not self.current)
-
     def sections_of(self, directory: str, after: int) -> Iterator[Section]:
         """Read from the log the changes of the closed queue index in `directory`, one commit's share at a time.
 

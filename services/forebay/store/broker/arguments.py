@@ -27,8 +27,6 @@ MAX_HASHES = 8
 MAX_SHOWN, MAX_SHOWN_LENGTH = 10, 64
 """Maximum number of unknown arguments named in a warning, and the maximum length of each name."""
 DELAYED_TYPE = "x-delayed-message"
-FORMERLY_IGNORED = ("x-dead-letter-strategy", "x-ordering-key", "x-deduplication-window")
-"""Queue arguments that an earlier release stored without validation, so a stored value may be invalid."""
 NOT_COMPARED = "x-consumer-timeout"
 """The argument that is ignored when a queue is declared again. As in RabbitMQ, the queue keeps its own value."""
 HIGH_PRIORITY = "x-forebay-high-priority"
@@ -97,20 +95,6 @@ def _with_equivalent(name: str) -> str:
         argument for argument, known in BY_ARGUMENT.items() if name in (known.field.partition(".")[0], known.policy_key)
     ]
     return f"{name!r} (use {' and '.join(meant)})" if meant else repr(name[:MAX_SHOWN_LENGTH])
-
-
-def drop_invalid_arguments(queue: pb.QueueDeclaration) -> None:
-    """Remove the arguments with invalid values from a stored queue declaration.
-
-    Only the arguments in `FORMERLY_IGNORED` are checked, because an earlier release stored them without validation.
-    """
-    stated = parse(queue.arguments)
-    for name in stated.keys() & FORMERLY_IGNORED:
-        try:
-            BY_ARGUMENT[name].value.from_argument(name, stated[name])
-        except ArgumentError:
-            del stated[name]
-            queue.arguments = dump(stated)
 
 
 def dump(arguments: dict[str, Any]) -> str:

@@ -1,6 +1,7 @@
-"""Defines every record of the table `amq.definitions`, and converts those of earlier releases.
+"""Defines every record of the table `amq.definitions`.
 
-A pod of an older release reads these records after a failover. docs/contributing/formats.md says how they may change.
+During a rolling upgrade, a pod of the last release may read these records. docs/contributing/formats.md says how they
+may change.
 
 Each prefix, with the rest of the key in parentheses, and the value:
 
@@ -30,7 +31,6 @@ from google.protobuf.json_format import MessageToDict, ParseDict
 
 from forebay.lifecycle.catalog import Settings
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.broker import arguments
 from forebay.store.broker.record_kind import BYTES, NAME, NUMBER, TEXT, Codec, RecordKind, dump_json
 from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH
 from forebay.store.queueing.publishing.topology import Binding
@@ -70,9 +70,7 @@ def saved_declaration(spec: Settings | None) -> pb.QueueDeclaration | None:
 
 
 def _decode_declaration(spec: Settings) -> pb.QueueDeclaration:
-    declaration = ParseDict(spec["declaration"], pb.QueueDeclaration(), ignore_unknown_fields=True)
-    arguments.drop_invalid_arguments(declaration)
-    return declaration
+    return ParseDict(spec["declaration"], pb.QueueDeclaration(), ignore_unknown_fields=True)
 
 
 def _encode_queue(queue: StoredQueue) -> bytes:
@@ -192,8 +190,7 @@ Consistent-hash exchanges are stored in `HASH_EXCHANGE` instead.
 HASH_EXCHANGE = RecordKind("hash-exchange/", NAME, EXCHANGE.value)
 """Stored definitions of consistent-hash exchanges, by name.
 
-They have a different key prefix than other exchanges (`EXCHANGE`), because release 0.3.0 would fail to start if it read
-an exchange of this type.
+They have the same value as other exchanges (`EXCHANGE`), under a key prefix of their own.
 """
 
 
@@ -237,7 +234,7 @@ class Owner(NamedTuple):
     """The name of the user who owns the route, or "" for an owner converted from release 0.4.0.
 
     For an owner without a name, only the access grant of its Kubernetes namespace is checked. Such an owner is removed
-    once the grant covers the binding. See `convert_former_owners`.
+    once the grant covers the binding. See `forebay.store.upgrades`.
     """
     team: str
     permitted: bool = True
@@ -257,29 +254,6 @@ def encode_owners(owners: Collection[Owner]) -> bytes:
 def decode_owners(value: bytes) -> tuple[Owner, ...]:
     """Return the users who declared a binding or forwarding route, from their stored JSON form."""
     return tuple(Owner(*owner[: len(Owner._fields)]) for owner in json.loads(value or NO_OWNERS))
-
-
-def has_former_owners(value: bytes) -> bool:
-    """Return whether a binding's stored list of owners is in the format of release 0.4.0.
-
-    In that format, each owner has a fourth field that says whether the owner was only presumed.
-    """
-    return any(len(owner) == 4 and isinstance(owner[3], bool) for owner in json.loads(value or NO_OWNERS))
-
-
-def convert_former_owners(value: bytes, *, is_imported: bool) -> list[Owner]:
-    """Convert a binding's list of owners from the format of release 0.4.0 to the current format.
-
-    Release 0.4.0 also made a user an owner for merely redeclaring an imported binding. The conversion therefore drops
-    all user names if the binding is imported, or if any owner is nameless or was only presumed. If those owners all
-    belong to namespaces that need an access grant, it keeps a nameless owner for each namespace. A binding that was
-    suspended for lack of a grant thus stays suspended after the upgrade.
-    """
-    owners = list(decode_owners(value))
-    if not (is_imported or any(presumed or not user for user, *_, presumed in json.loads(value))):
-        return owners
-    teams = sorted({owner.team for owner in owners})
-    return [Owner("", team) for team in teams] if all(teams) else []
 
 
 # Publishers

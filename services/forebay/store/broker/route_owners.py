@@ -1,7 +1,7 @@
 """Remembers the users who created each route, and suspends it while none of them has the required access."""
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
 import structlog
@@ -77,14 +77,6 @@ class RouteOwners:
         self._grants: list[Grant] | None = None
         self._existing: set[str] = set()
         self._reported: list[Route] = []
-
-    def load(self, is_imported: Callable[[Binding], bool]) -> None:
-        """Convert the stored owners of bindings from the format of release 0.4.0 to the current one."""
-        bindings = self._kinds[Binding]
-        for binding in bindings.routes():
-            record = bindings.record(binding)
-            if records.has_former_owners(record):
-                self._store(binding, records.convert_former_owners(record, is_imported=is_imported(binding)))
 
     def created(self, route: Route, principal: Principal, *, durable: bool) -> None:
         """Record the user who has created a binding or forwarding route as its owner.

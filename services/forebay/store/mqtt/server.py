@@ -8,7 +8,7 @@ from itertools import count
 from forebay.api.v1alpha1 import MqttSettings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.clock import Clock
-from forebay.runtime.errors import ServiceError, UnavailableError
+from forebay.runtime.errors import UnavailableError
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import Principal
 from forebay.store.broker.broker import CLOSE_SECONDS, Broker
@@ -21,7 +21,6 @@ from forebay.store.mqtt.backlogs.feeds import Feeds
 from forebay.store.mqtt.backlogs.log_admission import LogAdmission
 from forebay.store.mqtt.backlogs.trimmer import SESSIONS_PER_TURN
 from forebay.store.mqtt.connections.acknowledger import Acknowledger
-from forebay.store.mqtt.connections.default_hosts import default_host
 from forebay.store.mqtt.connections.presence import Presence, check_not_reserved
 from forebay.store.mqtt.connections.refused import RefusedMessages
 from forebay.store.mqtt.connections.routes import Routes
@@ -176,9 +175,6 @@ class MqttServer:
             sessions.receipts.resume()
             sessions.presence.resume()
             sessions.wills.resume(self._started_at)
-            for name in {key.user for key in sessions.by_key}:  # An earlier release has not recorded their hosts.
-                with suppress(ServiceError):
-                    default_host(self.context.table, self._find_user(name, ""))
         sessions.subscriptions.groups.start()
         self.ready.set()
         await sessions.dispatcher.run()

@@ -15,8 +15,7 @@ from forebay.migration.rabbitmq.convert import convert_definitions
 from forebay.migration.rabbitmq.resources import Subject
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError
-from forebay.store.broker.arguments import FORMERLY_IGNORED, check_fits_resource, declared_spec
-from forebay.store.broker.records import declaration_spec, saved_declaration
+from forebay.store.broker.arguments import check_fits_resource, declared_spec
 from forebay.store.configuration import queue_spec
 from forebay.util.qualified_names import qualify
 from support.common.manifests import storequeue
@@ -130,9 +129,3 @@ def test_quorum_declaration_of_a_resource_that_is_not_durable_is_refused():
 def test_invalid_argument_is_named(arguments):
     with pytest.raises(InvalidArgumentError, match=f"^{next(iter(arguments))} is .*: use "):
         declared_spec(declaration(arguments), "uid")
-
-
-@pytest.mark.parametrize("name", FORMERLY_IGNORED)
-def test_stored_declaration_loses_an_invalid_argument_that_an_earlier_release_ignored(name):
-    stored = declaration_spec(declaration({name: "5 minutes", "x-max-length": 3}))
-    assert declared_spec(saved_declaration(stored), "uid").stated == {"max_length": 3}

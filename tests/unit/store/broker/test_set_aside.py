@@ -8,6 +8,7 @@ import pytest
 from forebay.api.v1alpha1 import StorePolicySpec
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
+from forebay.store import upgrades
 from forebay.store.broker import arguments
 from forebay.store.broker.records import QUEUE, saved_declaration
 from forebay.store.policies.matching import Policy
@@ -299,7 +300,7 @@ async def test_only_an_administrator_reaches_the_letters(core):
     assert core.broker.route(pb.Message(exchange="", address=SET_ASIDE)) == ()
 
 
-async def test_record_is_that_of_a_durable_declared_queue_for_an_older_pod(core):
+async def test_record_is_that_of_a_durable_declared_queue(core):
     await core.declare("jobs", TO_FANOUT)
     await reject(core, b"letter")
     await idle(core)
@@ -321,4 +322,6 @@ async def test_letters_that_are_missing_at_a_start_are_reported(core):
 
 def test_stored_declaration_with_an_invalid_strategy_still_opens():
     record = {"declaration": {"name": "jobs", "arguments": json.dumps({"x-dead-letter-strategy": ["any"]})}}
-    assert not arguments.declared_spec(saved_declaration(record), "id").retains_dead_letters
+    declaration = saved_declaration(record)
+    assert upgrades.drop_invalid_arguments(declaration)
+    assert not arguments.declared_spec(declaration, "id").retains_dead_letters

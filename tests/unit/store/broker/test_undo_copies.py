@@ -72,6 +72,18 @@ async def test_deletions_write_no_catalog_and_add_no_series_or_degradation(store
         assert store.service.degradations() == []
 
 
+async def test_reattached_copy_loses_an_invalid_argument_that_an_earlier_release_stored(store, monkeypatch):
+    def as_stored(declaration):
+        return {"declaration": {"name": declaration.name, "durable": True, "arguments": '{"x-ordering-key": 5}'}}
+
+    async with store.running():
+        monkeypatch.setattr("forebay.store.broker.declared_queues.declaration_spec", as_stored)
+        await store.fill_and_delete("jobs")
+        await store.lifecycle.reattach("jobs", "", swap=False)
+        queue = store.service._serving.broker.queues.by_name["jobs"]
+        assert (queue.declaration.arguments, queue.process.inspect().messages) == ("", 1)
+
+
 async def test_limit_erases_the_oldest_copies_of_the_virtual_host_with_the_most(store):
     async with store.running():
         await store.fill_and_delete("shop::mistake", "job1", "job2", "job3", "job4")

@@ -41,11 +41,6 @@ RETAINED = "retained"
 
 The data moves here when a copy from the primary replaces it. Only an administrator deletes it.
 """
-UNFINISHED = "copying"
-"""Name of the file with which older releases mark an unfinished copy of the primary's data.
-
-Newer releases record that in the file `replica.state` instead.
-"""
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
@@ -89,7 +84,7 @@ class Volume:
     async def open(self) -> None:
         """Open and recover the replica's files, and note in its state file if it may have lost data."""
         stored = await in_thread(lambda: state_file.read(self.directory))
-        self.state = state = stored or pb.ReplicaState(incomplete=(self.directory / UNFINISHED).exists())
+        self.state = state = stored or pb.ReplicaState()
         suspect = state.suspect or state.unsynced_boot not in ("", boot_id())
         # Recovery reports damage only once, so a crash before that is recorded must leave a trace.
         await self.save(suspect=True)
@@ -111,13 +106,9 @@ class Volume:
         damaged = state.damaged or self.damage.pending or (lacks_queue and not state.incomplete)
         if damaged:
             log.error("this replica is damaged, and will be replaced by a copy from the primary")
-        # Only release 0.4.0 kept the synced size here instead of with the log.
-        if self.replica.storage.wal.ends_before(state.log_file, state.log_synced_bytes):
-            log.error("the write-ahead log has lost synced records: check the disk")
-            suspect = True
         suspect = suspect or self.replica.was_cut_off()
         self.damage_is_located = not (state.damaged or lacks_queue) and self.replica.can_locate_damage()
-        await self.save(suspect=suspect, damaged=damaged, unsynced_boot="", log_file=0, log_synced_bytes=0)
+        await self.save(suspect=suspect, damaged=damaged, unsynced_boot="")
 
     async def save(self, **changes: Any) -> None:
         """Change fields of the replica's state, such as its epoch, and return once they are on disk.
@@ -294,7 +285,6 @@ def _finish_swap(directory: Path, state: pb.ReplicaState) -> None:
         disk.sync_folder()
         state.swap_to = ""
         state_file.write(directory, state)
-    (directory / UNFINISHED).unlink(missing_ok=True)
     for name in (INCOMING, DISCARDED):
         shutil.rmtree(directory / name, ignore_errors=True)
 
