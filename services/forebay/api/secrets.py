@@ -28,7 +28,7 @@ def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretRef
         yield from ((path, SecretReference(name=value.name, key=key)) for key in value.required_keys)
         yield from ((path, OptionalReference(name=value.name, key=key)) for key in value.optional_keys)
     elif isinstance(value, StoreListenerTls | ManagementTls) and value.trust_clients is False:
-        # Leave out the CA, which a Store that is pinned to an earlier release would trust.
+        # Leave out the CA, which the Store must not trust, and so does not need.
         found = references(value.secret_ref, (*path, "secretRef"))
         yield from ((where, reference) for where, reference in found if not isinstance(reference, OptionalReference))
     elif isinstance(value, BaseModel):

@@ -104,7 +104,7 @@ class BackupRepository:
         """
         service, name = f"{info.kind} {info.namespace}/{info.name}", backup_name(info)
         if not info.origin:
-            raise LocationError(f"{service} does not identify its data: upgrade it, or check its catalog.json")
+            raise LocationError(f"{service} does not identify its data: check its catalog.json")
         for other in reversed(self.backups()):
             if other.source != source_of(info):
                 raise LocationError(

@@ -26,9 +26,7 @@ from forebay.feed_log.message_key import message_key
 GUARD = f"{DIRECTORY}/start-and-stop-a-release-after-0.8-first.new"
 """Directory that holds the marker file, which says which redundant copies of log records are valid.
 
-The directory also stops releases up to 0.8 from opening the log, because they cannot read those copies. Such a release
-begins its recovery by unlinking `log/*.new`. Unlinking a directory fails, so the release stops and prints this name
-before it changes any data. Backups omit `*.new`.
+Recovery needs the marker after a power loss, and so the name is part of the stored format. Backups omit `*.new`.
 """
 ID_PREFIX = b"FBFLCOPY"
 

@@ -1,7 +1,6 @@
 """Runs `compact-spill` Compactions under `forebay up` when their size thresholds are reached.
 
-- A run only compresses backlogs, and does not enforce the age and size limits. Earlier releases of `forebay up` ignored
-  these Compactions, so enforcing the limits would suddenly drop articles after an upgrade.
+- A run only compresses backlogs, and does not enforce the age and size limits, so that it drops no article.
 - Only one job runs at a time, because each starts a JVM on the same machine as the services.
 - A failed run is retried after `threshold.gap`, the minimum time between runs. Of several consecutive failures, only
   the first is logged.

@@ -190,7 +190,7 @@ class BaseService(ResourceService, Generic[R, S]):
         self, rules: Sequence[AccessRule], clients: Sequence[str], document: ConfigDocument
     ) -> Sequence[AccessRule]:
         # In Kubernetes, `clients` includes those of other services, so the operator replaces `@clients`. If the word
-        # arrives nevertheless, the operator is of an older release, and it must admit nobody.
+        # arrives nevertheless, it must admit nobody.
         return expanded(rules, self.kind, self._identity[0], () if document.from_kubernetes else clients)
 
     def is_unlisted_client(self, principal: str) -> bool:

@@ -12,7 +12,6 @@ samples, and BYTES is the size of their payloads. BATCHES is the number of batch
 compressed size.
 
 Inside a block, each batch is stored as SAMPLES (4 bytes), BYTES (4 bytes) and its value, with LAST as its time.
-Releases before 0.8.0 cannot parse a block's key, and so refuse the whole table.
 """
 
 import struct

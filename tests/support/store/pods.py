@@ -114,7 +114,7 @@ class StorePods:
 
     async def _check_compared(self, seen: dict[str, set[float]]) -> bool:
         """Wait for two new results, since the first may have begun earlier. The pods' clocks may be shifted."""
-        # Only the pods of an earlier release are not forks.
+        # Only the pods of the last release are not forks.
         current = [name for name, pod in self.pods.items() if pod.is_running and isinstance(pod.running, Forked)]
         if self.holder not in current:
             return True

@@ -176,7 +176,7 @@ async def killed_after(*bodies, rotate_after=None):
         return queues.storage.disk.after_power_loss()
 
 
-async def test_clean_stop_removes_the_log_and_the_guard_against_older_releases():
+async def test_clean_stop_removes_the_log_and_the_guard_file():
     disk = await killed_after(b"first")
     with pytest.raises(FormatError):
         decode_file_head(bytes(disk.contents(GUARD)), GUARD)

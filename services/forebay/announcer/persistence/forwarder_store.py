@@ -112,7 +112,7 @@ class ForwarderStore:
     def _apply(self, block: BlockedForwarder, state: ForwarderState) -> None:
         if block.until is None:
             state.disable(FailureCause(block.cause), block.reason)
-            # Earlier releases also disabled forwarders for faults that can pass, such as a refused connection.
+            # A file of an earlier release may name a fault that can pass, such as a refused connection.
             state.lift_disablement(self._dispatcher.settings)
             if not state.disabled:
                 log.info("forwarder is no longer disabled", forwarder=state.name, problem=block.reason)

@@ -37,7 +37,7 @@ _NAME = re.compile(r"(\d{10})\.messages")
 GUARD_NUMBER = 0
 """File number of a placeholder message file, which holds no messages.
 
-The write-ahead log creates that file to stop old releases from opening the data; see `wal.files`.
+The write-ahead log creates that file so that a lost log is noticed; see `wal.files`.
 """
 
 log = LibraryLogger(__name__)

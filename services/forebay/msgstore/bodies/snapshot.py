@@ -9,9 +9,8 @@ CRC-32C. The index entries are stored in chunks:
     files    for each: number 8 | size 8; then the checksum of the list 4
     chunk    entry count 4 | checksum of the entries 4 | for each: ID 16 | address 8 | size 4 | references 4
 
-The hash tables of a `SlabIndex` may follow, so that the next start need not insert each entry. A release that does not
-know them stops reading at the last chunk. They are stored as parts, each of which has a length (4 bytes), a checksum
-(4 bytes), and one of these contents:
+The hash tables of a `SlabIndex` may follow, so that the next start need not insert each entry. They are stored as
+parts, each of which has a length (4 bytes), a checksum (4 bytes), and one of these contents:
 
     usage    magic 8 | for each file: number 8 | live bytes 8 | messages 8
     table    non-empty buckets 4 | for each bucket: its content 4; there are 1,024 tables

@@ -24,7 +24,7 @@ FORGET = PINNED + bytes(16) + b"forget:"
 """Name prefix that requests the deletion of one of a queue's named counters.
 
 To delete the counter `name`, set the counter `FORGET + name` to the value `REMOVED`. This applies only to
-counters whose name does not begin with `PINNED`. Older releases ignore this request.
+counters whose name does not begin with `PINNED`.
 """
 
 

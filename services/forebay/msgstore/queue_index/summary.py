@@ -11,9 +11,8 @@ the number and the size of the last journal, 8 bytes each. The body is as follow
     for each block of 1,024 sequence numbers with an expiry: its number 8 | a lower bound on its expiries 8
     for each column of `SegmentSummary`: first sequence number 8 | length 4 | the values, compressed as in `column`
 
-A segment without a valid record is scanned as usual. An older release that does not know the file leaves it in place,
-so it can become stale. That is detected, because any change to the index also changes the journal or the size of the
-segment file, and the record then no longer matches.
+A segment without a valid record is scanned as usual. A stale record is detected, because any change to the index also
+changes the journal or the size of the segment file, and the record then no longer matches.
 """
 
 from collections.abc import Iterable, Iterator

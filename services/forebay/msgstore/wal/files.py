@@ -5,8 +5,8 @@ A clean shutdown normally leaves none of these files:
 - `wal/0000000007.wal` holds the log records, and is only appended to.
 - `wal/0000000007.synced` says how many bytes of that log file are synced, so that truncation is detected.
 - `wal.json` lists the numbers of the log files, so that a missing one is detected.
-- `persistent/0000000000.messages` is an empty message file with format version 2. Releases that predate the log reject
-  that version, and so refuse to open the data.
+- `persistent/0000000000.messages` is an empty message file with format version 2. This guard file shows that a log
+  exists, so that the loss of the whole log is detected.
 """
 
 import json
@@ -163,8 +163,7 @@ class LogDirectory:
     def delete(self, numbers: list[int]) -> None:
         """Delete the write-ahead log files with these numbers.
 
-        If none remain, also delete the list of log files, and the guard file that stops old releases from opening the
-        data.
+        If none remain, also delete the list of log files, and the guard file.
         """
         remaining = [number for number in self.numbers if number not in numbers]
         self._list([*filter(self._has_header, remaining)])

@@ -92,7 +92,7 @@ class ConfigServicer(ConfigServiceServicer):
 def reported_spill_usage(status: pb.GetStatusResponse) -> SpillUsage | None:
     """Return the Redis memory usage from a service's status response.
 
-    Returns None if the service has no Spill, or if its release does not report the usage.
+    Returns None if the response has none, as when the service has no Spill.
     """
     if not status.HasField("spill_usage"):
         return None

@@ -14,7 +14,7 @@ ALLOWED_PING_SECONDS = 5
 MIN_PING_SECONDS = 20
 """Minimum seconds between the keepalive pings of Forebay's clients.
 
-Services before release 0.7.0 do not allow more frequent pings.
+It is well above `ALLOWED_PING_SECONDS`, so that delayed pings that arrive close together end no connection.
 """
 
 

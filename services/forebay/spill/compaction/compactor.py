@@ -10,8 +10,8 @@ Conflicts and failures are handled as follows:
 - If the job only compresses a segment, and the service has only dropped some of its oldest entries, the commit can
   succeed and mark those entries as removed. A backlog at its size limit drops entries all the time, and could
   otherwise never be compressed.
-- If the service's lease has ended, `commit_packed` is refused, because the next process may be a release that cannot
-  read compressed streams.
+- If the service's lease has ended, `commit_packed` is refused, because the job compresses only under the lease that
+  it found in the field `reader`.
 - If the reply to a commit is lost, the commit can be sent again. The script recognizes it by its ID.
 """
 

@@ -35,7 +35,7 @@ Readers reserve sequence numbers so that the queue does not reuse them. The queu
 positions may be reused.
 
 The counter holds the total reserved over all priority levels. It is updated only while every reader sends the ID with
-its reservations. Older releases never update it. So if the counter differs from the real total, some reader may not
+its reservations. Data of early releases lacks it. So if the counter differs from the real total, some reader may not
 have sent the ID. Renewing the ID sets the counter to the real total again.
 """
 UNNAMED_MARK = NOT_A_GAP + b"unnamed"
@@ -60,7 +60,7 @@ class Incarnation:
     """A queue's random ID, which changes whenever the queue may reuse its positions for other messages.
 
     A reader saves the ID with its position, to detect that the position is no longer valid. The ID is stored as one of
-    the queue's named counters, which replicas of older releases preserve without interpreting them.
+    the queue's named counters.
     """
 
     def __init__(self, mark: Mark, marks: Mapping[bytes, int]) -> None:

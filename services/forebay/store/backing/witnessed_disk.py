@@ -4,8 +4,7 @@ Each queue directory has an empty marker file, called its witness. The marker is
 durably deleted before it. A marker without its directory therefore means lost data. A crash can only leave a directory
 without its marker, which the next start then adds.
 
-The markers are kept under the directory `SCRATCH`. Backups leave that directory out. Older releases, which do not
-update the markers, delete it at startup.
+The markers are kept under the directory `SCRATCH`. Backups leave that directory out.
 """
 
 from contextlib import suppress

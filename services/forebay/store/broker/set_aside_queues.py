@@ -38,7 +38,7 @@ class SetAsideQueues:
     """Manages the queues, in all virtual hosts, that keep the dead letters which no target accepted.
 
     It implements `Holder`, so the Store can ask it to drop these messages to free disk space. Each queue's definition
-    is stored in the format of a client-declared queue, so that a pod of release 0.4.0 keeps the queue after a failover.
+    is stored in the format of a client-declared queue.
     """
 
     def __init__(self, hub: QueueHub, table: Table, clock: Clock) -> None:

@@ -93,14 +93,14 @@ class StreamConsumer:
         )
         self._consumer.connection = connection or peer
         self._backoff_is_chosen = start.HasField("backoff")
-        # Consumers that manage their credit predate the backoff, and may rely on the order.
+        # Consumers that manage their credit get no backoff by default, because they may rely on the order.
         self._consumer.backoff = start.backoff if self._backoff_is_chosen else is_automatic and not start.exclusive
-        # This is how the `strict_order` of every release's workers arrives.
+        # This is how a worker's `strict_order` arrives.
         self._consumer.needs_order |= self._backoff_is_chosen and not start.backoff and prefetch == 1
         self._consumer.forwarding = start.forwarding and start.exclusive
         worker = start.worker if start.HasField("worker") else None
         self._consumer.resuming = start.resuming and worker is None
-        # The workers of every release arrive like this. A buffering consumer has more credit than prefetch.
+        # Workers arrive like this. A buffering consumer has more credit than prefetch.
         self._consumer.knows_its_handlers |= not is_automatic and 0 < start.credit <= start.prefetch
         self._reports_bytes = start.HasField("credit_bytes")
         self._reports_expiry = start.worker.yields_expiring

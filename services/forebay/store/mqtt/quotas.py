@@ -6,7 +6,7 @@ A virtual host's backlogs are the undelivered messages of its sessions. These ru
 
 - Backlogs may grow while there is room in the Store's memory budget, or in the memory reserved for their host.
 - In computing that room, the memory used by anything other than MQTT is ignored, up to `OVERDRAFT_SHARE` of the budget.
-  The reason is that an earlier release did not count that memory.
+  Release 0.5.0 did not count that memory, and the backlogs that it stored must not be trimmed when they are opened.
 - When there is no room, the backlogs are full. Their oldest messages are then dropped if the settings allow it.
 - Small backlogs are an exception: they keep their messages even if something else has used up the memory. They only
   stop growing when memory use reaches `CEILING` times the budget.

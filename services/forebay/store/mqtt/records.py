@@ -1,7 +1,7 @@
 """Defines the records in `amq.mqtt.sessions`, the durable key-value table for MQTT session state.
 
-After a failover, a pod with an older release may read these records. docs/contributing/formats.md says how their format
-may change.
+During a rolling upgrade, a pod of the last release may read these records. docs/contributing/formats.md says how their
+format may change.
 
 Each item below gives a key prefix, the rest of the key in parentheses, and then the value. A position is a sequence
 number in `amq.mqtt.messages`, the queue that stores the MQTT messages.

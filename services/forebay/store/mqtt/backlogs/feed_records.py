@@ -1,8 +1,7 @@
 """Saves which topic filters each undelivered MQTT message matches, so startup need not read it.
 
 Each saved record covers a range of positions in the message log. For each message that it lists, it names all topic
-filters whose sessions still needed the message when their progress was last saved. A record never becomes wrong, even
-if an older release that ignores these records runs in between.
+filters whose sessions still needed the message when their progress was last saved. A record never becomes wrong.
 
 A record can be deleted at any time. Recovery reads every message that no record lists, and matches it against the
 subscriptions.

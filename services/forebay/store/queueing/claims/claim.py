@@ -39,8 +39,8 @@ other readers advanced those counters, the restore could go unnoticed.
 USER_MARK = NOT_A_GAP + b"user:"
 """Name prefix of the stored counter that records which user has claimed the queue as its only consumer.
 
-The user's name follows the prefix, and the value is the claim's token. If an older release later records a new claim
-without updating this counter, the token no longer matches, and the user is ignored.
+The user's name follows the prefix, and the value is the claim's token. The user is ignored if that is not the
+current claim's token.
 """
 RECORDING_MARK = NOT_A_GAP + b"recording"
 """Name of a flag in the queue's index that turns on the recording of expired messages' positions.

@@ -135,8 +135,7 @@ class Fingerprints:
     def _has(self, name: bytes, number: int) -> bool:
         """Return whether a checksum is stored for the message with this publisher name and sequence number.
 
-        For example, a message has no checksum if a primary of an older release accepted it, or its stream sent no owner
-        ID.
+        For example, a message has no checksum if its stream sent no owner ID, or an early release stored it.
         """
         block = self._blocks.get(name, {}).get(number // BLOCK_NUMBERS)
         return bool(_decode(block)[number % BLOCK_NUMBERS])

@@ -36,7 +36,7 @@ class _Gap(NamedTuple):
     """How recently the range of received sequence numbers after this gap was used; higher is more recent.
 
     The stamp rises when that range grows. The ranges with the lowest stamps are forgotten first. The stamp is stored as
-    the value of the gap's counter in the queue's index, where release 0.5.0 always writes 1.
+    the value of the gap's counter in the queue's index, where release 0.5.0 always wrote 1.
     """
 
 
