@@ -155,7 +155,8 @@ test-package: venv ## Install the distributions from wheels and git URLs outside
 
 .PHONY: test-newest-tables
 test-newest-tables: venv ## Run the quick tests of the tables with the newest libraries that forebay-spark allows
-	$(BIN)/uv pip install --quiet --python $(BIN)/python --upgrade --target $(VENV)/newest --requirements spark/pyproject.toml
+	echo forebay-client | $(BIN)/uv pip install --quiet --python $(BIN)/python --upgrade --target $(VENV)/newest \
+		--requirements spark/pyproject.toml --excludes -
 	PYTHONPATH="$(abspath $(VENV))/newest" $(QUICK_TESTS) tests/unit/spark
 
 ##@ Generated files and the manual

@@ -7,14 +7,7 @@ from pathlib import Path
 import pytest
 
 from support.common.environment import CHECKOUT
-from support.common.releases import LAST_RELEASE, commit_of
-
-older_release = pytest.mark.long("runs a release before the last")
-
-
-def marks_for(release: str) -> list[pytest.MarkDecorator]:
-    """Return the marks of a case that runs the programs, the chart or the code of a release."""
-    return [] if release == LAST_RELEASE else [older_release]
+from support.common.releases import commit_of
 
 
 def extract(release: str, directory: Path, *paths: str) -> Path:

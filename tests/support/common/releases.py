@@ -5,7 +5,7 @@ from support.common.environment import TESTS
 _LINES = (TESTS / "releases.txt").read_text().splitlines()
 COMMITS = dict(line.split() for line in _LINES if line.strip() and not line.startswith("#"))
 """The commit of each released version, oldest first."""
-FIRST_RELEASE, *_, LAST_RELEASE = COMMITS
+*_, LAST_RELEASE = COMMITS
 
 
 def releases_since(first: str) -> list[str]:

@@ -5,12 +5,12 @@ from pathlib import Path
 from typing import Any
 
 from forebay.client.shovel import ShovelClient
+from forebay.hosting.addresses import grpc_address
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.shovel.configuration import ShovelEnvironment
 from forebay.shovel.service import ShovelService
 from support.common.eventually import eventually
 from support.common.harness import NAMESPACE, Factory, InProcessHarness, ServiceHarness, Spec
-from support.common.hosting import hosting_module
 
 
 class ShovelProcess(ServiceHarness):
@@ -60,5 +60,4 @@ def _required(end: ServiceHarness) -> Spec:
 
 
 def _create(name: str, data: Path) -> ShovelService:
-    grpc_address = hosting_module("addresses").grpc_address
     return ShovelService((NAMESPACE, name), data, ShovelEnvironment(lambda service, _: grpc_address(service)))

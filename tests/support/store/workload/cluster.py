@@ -13,12 +13,12 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from forebay.hosting import replicas, service_kind
 from forebay.msgstore import disk
 from forebay.runtime import ClientChannel, HostSettings, Service
 from forebay.store.replication.primary import disk_monitor
 from support.common import processes
 from support.common.harness import Factory
-from support.common.hosting import hosting_module
 from support.common.mounts import enter_mount_namespace, small_volume
 from support.store.pods import StorePods
 from support.store.server import PodConfig, StoreServer
@@ -42,7 +42,7 @@ class RealChannels(PodConfig):
     """Connects with the channel settings of a real pod, which limit what gRPC buffers in a mirror."""
 
     def connect(self, name: str) -> ClientChannel:
-        pods = hosting_module("replicas").StorePods("", "", 0, "", None)
+        pods = replicas.StorePods("", "", 0, "", None)
         pods.address = self.address
         return pods.connect(name)
 
@@ -62,7 +62,7 @@ class Replica(StoreServer):
 
     def _settings(self) -> HostSettings:
         settings = super()._settings()
-        calls = hosting_module("service_kind").STORE.concurrent_calls
+        calls = service_kind.STORE.concurrent_calls
         return replace(settings, grpc=replace(settings.grpc, concurrent_calls=calls))
 
     def delay_syncs(self, seconds: float) -> None:

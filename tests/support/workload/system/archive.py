@@ -12,9 +12,9 @@ from support.workload.system.ledger import Arrival, number_of
 
 WITHOUT_JVM = """
 import sys
-from support.common.hosting import hosting_module
+from forebay.hosting import archives
 
-hosting_module("archives").COMMAND = (sys.executable, "-m", "support.programs.supervised_without_jvm")
+archives.COMMAND = (sys.executable, "-m", "support.programs.supervised_without_jvm")
 """
 
 
