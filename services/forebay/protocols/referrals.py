@@ -55,7 +55,7 @@ ITSELF, MIRROR = "itself", "mirror"
 WATCHES = "forebay-watches-primary"
 """The gRPC metadata key with which a client asks for the primary pod's identity, epoch and mirrors.
 
-The client needs these to watch for a failover. Stores before release 0.9.0 ignore the key.
+The client needs these to watch for a failover.
 """
 EPOCH = "forebay-epoch"
 """The gRPC metadata key for the election epoch of the primary pod.

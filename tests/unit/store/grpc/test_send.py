@@ -74,7 +74,7 @@ async def test_malformed_message_fails_no_other(store):
     assert [each.outcome for each in await publish(store, request)] == [CONFIRMED, REFUSED]
 
 
-async def test_stream_of_a_released_client_still_ends_at_a_fault(store):
+async def test_stream_without_isolate_faults_ends_at_a_fault(store):
     with pytest.raises(NotFoundError):
         await publish(store, serialized(job(1), pb.Message(exchange="missing")))
     assert await store.bodies("jobs") == []
