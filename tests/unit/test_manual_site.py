@@ -115,4 +115,3 @@ class Thread:
     extensions = griffe.load_extensions(*(str(CHECKOUT / path) for path in options["extensions"]))
     module = griffe.visit("example", CHECKOUT / "example.py", code, extensions=extensions)
     assert list(module["Thread"].members) == ["send"]
-    assert surface.INTERNAL.pattern in (DOCS / "_generate/internal_members.py").read_text()

@@ -73,13 +73,13 @@ async def test_interrupted_watch_gives_no_answer(play, error):
     assert watch.version("news/old") is None
 
 
-@pytest.mark.parametrize(("is_accessible", "warnings"), [(True, 1), (False, 0)], ids=["old role", "no namespace"])
+@pytest.mark.parametrize(("is_accessible", "warnings"), [(True, 1), (False, 0)], ids=["no right", "no namespace"])
 async def test_missing_permission_is_logged_once(play, is_accessible, warnings):
     refusal = ForbiddenError("list", 403, "forbidden")
     with capture_logs() as entries:
         watch = await play(ScriptedKube(refusal, refusal), is_accessible=is_accessible)
     assert watch.version("news/old") is None
-    assert sum("list and watch" in each.get("remedy", "") for each in entries) == warnings
+    assert sum("watchSecrets" in each.get("remedy", "") for each in entries) == warnings
 
 
 @pytest.mark.parametrize(("answer", "value"), [([], 0), (ForbiddenError("list", 403, "forbidden"), 1)])
