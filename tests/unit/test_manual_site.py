@@ -15,7 +15,6 @@ import yaml
 from markdown import Markdown
 from markdown_it import MarkdownIt
 
-from compat import surface
 from support.common.environment import CHECKOUT
 
 DOCS = CHECKOUT / "docs"
@@ -72,7 +71,8 @@ def test_markdown_that_renders_differently_is_found(broken, repaired):
 def test_python_api_lists_every_export_of_the_clients():
     pages = "".join(page.read_text() for page in (DOCS / "_generate/python_api").iterdir())
     listed = [resolve_name(name) for name in re.findall(r"(?m)^::: (\S+)", pages)]
-    packages = [name for name in surface.PACKAGES if name.startswith(("forebay.client", "forebay.testing"))]
+    clients = "bridge", "conduit", "conduitservice", "router", "sync"
+    packages = ["forebay.client", *(f"forebay.client.{name}" for name in clients), "forebay.testing"]
     exports = {f"{package}.{name}" for package in packages for name in import_module(package).__all__}
     missing = {name for name in exports if resolve_name(name) not in listed}
     # The page of the gRPC API describes the protobuf types.
