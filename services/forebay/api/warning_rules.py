@@ -112,17 +112,6 @@ def _deleting_limit(kind: str) -> WarningRule:
     )
 
 
-def _other_virtual_host(field: str) -> WarningRule:
-    is_elsewhere = Matches("source.store.queue", "::")
-    return WarningRule(
-        "Shovel",
-        f"{field}.exchange",
-        AllOf(is_elsewhere, Has(field), Not(Has(f"{field}.exchange"), Has(f"{field}.queue"))),
-        "is not set, so messages from the source queue's virtual host are published in /",
-        "set it to amq.topic to stay in that virtual host, or to /::amq.topic",
-    )
-
-
 def _any_listener(names: Iterable[str]) -> Condition:
     return AnyOf(*(Has(f"listeners.{name}") for name in names))
 
@@ -216,8 +205,6 @@ DEFAULTS = (
         "set it to true, or to false to let publishers decide",
         needs_store=True,
     ),
-    _other_virtual_host("destination.store"),
-    _other_virtual_host("deadLetter"),
     WarningRule(
         "Compaction",
         "archive.format",

@@ -16,6 +16,7 @@ from forebay.api.v1alpha1.shovel import (
     StoreDestination,
     StoreSource,
 )
+from forebay.client.store.messages import TOPIC_EXCHANGE
 from forebay.protocols.conduit.uri import matches, uri_error
 from forebay.protocols.router.address import MAX_NAME_LENGTH, check_address, qualified
 from forebay.protocols.router.errors import BadNameError
@@ -23,7 +24,7 @@ from forebay.runtime.base_service import BaseSelection, NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError
 from forebay.runtime.security.secret import Secret
-from forebay.util.qualified_names import SEPARATOR, qualify, split
+from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 
 @dataclass(frozen=True)
@@ -109,6 +110,8 @@ def _in_virtual_host(endpoint: Endpoint, host: str) -> Endpoint:
     if not isinstance(endpoint, StoreDestination):
         return endpoint
     names = {"exchange": endpoint.exchange, "queue": endpoint.queue}
+    if not (endpoint.exchange or endpoint.queue or host == DEFAULT_HOST):
+        names["exchange"] = TOPIC_EXCHANGE
     qualified_names = {field: qualify(host, name) for field, name in names.items() if name and SEPARATOR not in name}
     return endpoint.model_copy(update=qualified_names)
 

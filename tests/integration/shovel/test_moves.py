@@ -61,7 +61,9 @@ async def test_transient_message_of_a_quorum_queue_stays_durable(deployment, mov
         ({"queue": "/::out"}, "out", "out"),
         ({"exchange": "amq.topic"}, "shop::out", "in"),
         ({"exchange": "amq.direct", "address": "key"}, "shop::out", "key"),
-        ({}, "out", "in"),
+        ({"exchange": "/::amq.topic"}, "out", "in"),
+        ({"address": "in"}, "shop::out", "in"),
+        ({}, "shop::out", "in"),
     ],
 )
 async def test_shovel_publishes_in_the_virtual_host_of_its_source(deployment, destination, queue, address):

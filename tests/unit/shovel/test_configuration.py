@@ -89,3 +89,11 @@ def test_a_plan_does_not_report_a_former_endpoint_as_removed():
     )
     identity = read_objects(after.manifests)[-1].identity
     assert list(compare(before, after, identity)) == [identity]
+
+
+@pytest.mark.parametrize(("queue", "exchange"), [("billing::outbox", "billing::amq.topic"), ("outbox", None)])
+def test_messages_and_dead_letters_stay_in_the_virtual_host_of_the_source(queue, exchange):
+    source = {"store": {"name": "main", "queue": queue}}
+    selection, _ = selected(source=source, destination=TO_STORE, deadLetter={"name": "main", "address": "failed"})
+    _, *destinations = selection.endpoints.values()
+    assert [spec.exchange for spec, *_ in destinations] == [exchange, exchange]

@@ -176,7 +176,7 @@ class StoreDestination(Model):
     exchange: AmqpName | None = None
     """Exchange to publish to, in the virtual host of the source queue. To choose the virtual host, write `HOST::NAME`.
 
-    Default: `amq.topic` in the virtual host `/`.
+    Default: `amq.topic`.
     """
     queue: AmqpName | None = None
     """The only queue that gets the messages. Its virtual host is chosen as for `exchange`.
