@@ -50,10 +50,10 @@ async def send(address, **options):
         await publisher.send(ROWS)
 
 
-@pytest.mark.parametrize(("publish", "default"), [(publish_many, True), (publish_many_blocking, True), (send, False)])
-async def test_error_counts_held_messages_separately_from_invalid_ones(server, publish, default):
-    for options in {}, {"keep_key_order": not default}:
-        held = 2 if options.get("keep_key_order", default) else 0
+@pytest.mark.parametrize("publish", [publish_many, publish_many_blocking, send])
+async def test_error_counts_held_messages_separately_from_invalid_ones(server, publish):
+    for options in {}, {"keep_key_order": False}:
+        held = 2 if options.get("keep_key_order", True) else 0
         with pytest.raises(OversizedError) as raised:
             await publish(server.address, **options)
         error = pickle.loads(pickle.dumps(raised.value))  # noqa: S301

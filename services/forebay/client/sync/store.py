@@ -353,7 +353,7 @@ class SyncStore(SyncClient[Store]):
         Args:
             messages: Messages from `make_message`.
             name: Publisher name. Repeating a failed call with the same name, `first` and messages adds no duplicates.
-            first: Sequence number of the first message. To resume, pass `last_number(name) + 1`.
+            first: Sequence number of the first message.
             settings: Batch, window and retry settings.
             keep_key_order: Pass False to store later messages even if an earlier one with their ordering key was
                 refused.
