@@ -17,3 +17,6 @@ breaking:
     # 0.11.0 serves `MirrorService.Follow`, but never calls it. Delete this entry when 0.12.0 is the last release.
     RPC_NO_DELETE:
       - forebay/store/v1/mirror.proto
+    # `QueueDeclaration.durable` has become optional. Delete this entry too when 0.12.0 is the last release.
+    FIELD_SAME_CARDINALITY:
+      - forebay/store/v1/store.proto

@@ -189,6 +189,10 @@ class Session:
         self.check(CONFIGURE, "queue", name)
         queues = self.broker.queues
         await queues.idle(name)
+        if not declaration.HasField("durable"):
+            is_temporary = declaration.exclusive or declaration.auto_delete
+            exists = self.broker.has_queue(name)
+            declaration.durable = self.broker.queue(name).spec.durable if exists else not is_temporary
         if self.broker.has_queue(name):
             await self._redeclare(declaration)
             if route := _dead_letter_route(declaration):
