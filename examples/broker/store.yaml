@@ -16,8 +16,6 @@ spec:
     # Abandoned sessions lose their oldest messages, instead of holding up publishers.
     backlogOverflow: TrimOffline
     maxInflightMessages: 20
-    # A forbidden message goes to the queue amq.mqtt.refused, instead of disconnecting its device.
-    keepRefusedMessages: true
   storage:
     freeLimit: 128MiB
 ---

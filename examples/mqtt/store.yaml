@@ -9,7 +9,6 @@ spec:
   mqtt:
     anonymousUser: local
     backlogOverflow: TrimOffline
-    keepRefusedMessages: true
     maxInflightMessages: 20
 ---
 apiVersion: forebay.dev/v1alpha1

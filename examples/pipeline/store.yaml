@@ -11,7 +11,6 @@ spec:
     mqtt: {port: 7153}
   mqtt:
     backlogOverflow: TrimOffline
-    keepRefusedMessages: true
     maxInflightMessages: 20
 ---
 apiVersion: forebay.dev/v1alpha1

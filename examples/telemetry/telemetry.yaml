@@ -49,7 +49,6 @@ spec:
   mqtt:
     anonymousUser: local
     backlogOverflow: TrimOffline
-    keepRefusedMessages: true
     maxInflightMessages: 20
 ---
 # MQTT clients without credentials become this user, so it only works from the Store's own machine.

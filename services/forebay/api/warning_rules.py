@@ -179,17 +179,6 @@ DEFAULTS = (
         "is not set, so abandoned sessions can hold up publishers",
         "set it to TrimOffline, or to BlockPublishers to drop nothing",
     ),
-    WarningRule(
-        "Store",
-        "mqtt.keepRefusedMessages",
-        AllOf(
-            _any_listener(MQTT_LISTENERS),
-            Unchosen("mqtt.keepRefusedMessages", False),
-            Unchosen("mqtt.dropRefusedMessages", False),
-        ),
-        "is not set, so one forbidden message can silence an MQTT 3 device",
-        "set it to true, or to false to disconnect such a device",
-    ),
     _empty_start("Store"),
     _empty_start("Outfeed"),
     _silent_limit("StoreQueue", Unchosen("overflow", "DropHead"), "to DropHead"),

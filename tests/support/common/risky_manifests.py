@@ -46,7 +46,7 @@ def backup(**spec):
 
 
 def anonymous(**spec):
-    mqtt = {"anonymousUser": "guest", "backlogOverflow": "TrimOffline", "keepRefusedMessages": True}
+    mqtt = {"anonymousUser": "guest", "backlogOverflow": "TrimOffline"}
     return manifest("Store", listeners={"mqtt": {}}, mqtt=mqtt, **spec)
 
 
@@ -103,7 +103,7 @@ CASES = [
     ([backup(exclusive=False)], []),
     ([backup(takeOverFrom="a-uid")], []),
     ([manifest("Store", mirrors=1)], ["minInSyncReplicas"]),
-    ([manifest("Store", listeners={"ws": {}})], ["mqtt.backlogOverflow", "mqtt.keepRefusedMessages"]),
+    ([manifest("Store", listeners={"ws": {}})], ["mqtt.backlogOverflow"]),
     ([manifest("ConduitNode")], ["externalService"]),
     ([manifest("ConduitNode", externalService={"type": "NodePort"})], ["externalService"]),
     ([manifest("ConduitNode", externalService={"type": "ClusterIP"})], []),

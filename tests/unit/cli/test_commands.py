@@ -94,8 +94,8 @@ def test_validate_warns_about_a_listener_on_loopback(forebay, tmp_path):
     ("spec", "fields"),
     [
         ({}, []),
-        ({"listeners": {"ws": {}}}, ["spec.mqtt.backlogOverflow", "spec.mqtt.keepRefusedMessages"]),
-        ({"listeners": {"ws": {}}, "mqtt": {"backlogOverflow": "BlockPublishers", "dropRefusedMessages": False}}, []),
+        ({"listeners": {"ws": {}}}, ["spec.mqtt.backlogOverflow"]),
+        ({"listeners": {"ws": {}}, "mqtt": {"backlogOverflow": "BlockPublishers"}}, []),
     ],
 )
 def test_validate_warns_about_mqtt_defaults_that_were_not_chosen(forebay, tmp_path, spec, fields):

@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from forebay.store.broker.declared_queues import DeclaredQueue
 
 CONFIGURE, WRITE, READ = Permission.CONFIGURE, Permission.WRITE, Permission.READ
+REFUSED_QUEUE = "amq.mqtt.refused"
+"""The queue in which each virtual host keeps the messages that MQTT 3 clients were not allowed to publish."""
 RESERVED = "amq."
 
 
@@ -130,6 +132,8 @@ class Session:
         """Return a queue that the client may use."""
         if permission:
             self.check(permission, "queue", name)
+        if permission is READ and self.principal.restricted and split(name)[1] == REFUSED_QUEUE:
+            self._require_full_access(name, "refused MQTT messages")  # They have any topic.
         declared = self.broker.queues.by_name.get(name)
         if declared and declared.owned is not None and declared.owned is not self._owned:
             raise _locked(name, "another connection owns it, so use another name")
@@ -157,11 +161,14 @@ class Session:
             return self.queue(name)
         return (name == DELAYED and self.broker.delayed.process) or self.broker.queue(name)
 
-    def _set_aside_queue(self, name: str) -> Queue:
-        if not self.principal.has_full_access(split(name)[0]):  # The letters come from any queue, and go to any.
-            problem = f"user '{self.principal.name}' has no access to dead letters that are set aside"
+    def _require_full_access(self, queue: str, contents: str) -> None:
+        if not self.principal.has_full_access(split(queue)[0]):
+            problem = f"user '{self.principal.name}' has no access to {contents}"
             remedy = "give it the tag administrator, and read and write on everything in that vhost"
             raise PermissionDeniedError(f"{problem}: {remedy}", reason="ACCESS_DENIED")
+
+    def _set_aside_queue(self, name: str) -> Queue:
+        self._require_full_access(name, "dead letters that are set aside")  # They come from any queue, and go to any.
         if name not in self.broker.set_aside.by_name:
             remedy = "see `forebay store queues`; outside the virtual host /, write HOST::NAME"
             raise NotFoundError(f"no dead letter has been set aside in {name:.600}: {remedy}")

@@ -9,13 +9,13 @@ from typing import Any
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.proto_wire import field_header, varint
+from forebay.store.broker.session import REFUSED_QUEUE
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.budgets.intake import Intake
 from forebay.store.mqtt.backlogs.dispatcher import Dispatcher
 from forebay.store.mqtt.connections.acknowledger import Acknowledger
 from forebay.store.mqtt.connections.link import Link
 from forebay.store.mqtt.connections.presence import check_not_reserved
-from forebay.store.mqtt.connections.refused import QUEUE as REFUSED_QUEUE
 from forebay.store.mqtt.connections.refused import RefusedMessages
 from forebay.store.mqtt.connections.routes import Envelope, RecentRoutes, Routes
 from forebay.store.mqtt.context import Context
@@ -52,7 +52,7 @@ Packets this small never exceed the size limit, whatever `spec.messages.maxSize`
 _BODY_HEADERS = [field_header(_BODY, size) for size in _SMALL_SIZES]
 _QOS_1_HEADERS = {1 + len(varint(size)) + size: bytes([PUBLISH | 2]) + varint(size) for size in _SMALL_SIZES}
 """The fixed header of each small QoS 1 PUBLISH packet, by the size of the whole packet."""
-_REMEDY = "the client may reconnect and repeat it forever, unless spec.mqtt.keepRefusedMessages is set"
+_REMEDY = "the client may reconnect and repeat it forever, unless spec.mqtt.keepRefusedMessages is true"
 
 
 class Publishing:
@@ -237,7 +237,7 @@ class Publishing:
                 raise MqttError(Reason.ADMINISTRATIVE_ACTION, "the user has changed: connect again", "USER_CHANGED")
             is_state = is_bridge_state(swap_separators(envelope.message.address))
             is_misled = packet_id and self._link.codec.version < 5
-            if is_misled and self._context.settings.keep_refused_messages and not is_state:
+            if is_misled and self._context.settings.keeps_refused and not is_state:
                 self._begin(self._keep(envelope, packet_id, bytes(payload), envelope.denial))
             else:
                 self.reject(envelope.qos, packet_id, envelope.denial, drop=is_state)

@@ -1,7 +1,7 @@
 """Saves the QoS 1 and 2 messages that MQTT 3 clients are not allowed to publish, so that they are not lost.
 
-MQTT 3 has no negative acknowledgement, so the client cannot learn that its message was refused. The messages are saved
-only if `spec.mqtt.keepRefusedMessages` is set.
+MQTT 3 has no negative acknowledgement, so the client cannot learn that its message was refused. The setting
+`spec.mqtt.keepRefusedMessages` can turn this off.
 """
 
 import asyncio
@@ -13,12 +13,12 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.queue import Queue
+from forebay.store.broker.session import REFUSED_QUEUE
 from forebay.store.broker.shared_publisher import OnConfirm
 from forebay.store.mqtt.connections.routes import Envelope
 from forebay.store.mqtt.wire.messages import ClientKey
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
-QUEUE = "amq.mqtt.refused"
 MAX_MESSAGES = 100_000
 MAX_BYTES = 128 << 20
 LIMITS = {"x-max-length": MAX_MESSAGES, "x-max-length-bytes": MAX_BYTES}
@@ -51,7 +51,7 @@ class RefusedMessages:
         Return None once the message is safely on disk, or the reason why it could not be saved.
         """
         broker = self._broker
-        name = qualify(sender.host, QUEUE)
+        name = qualify(sender.host, REFUSED_QUEUE)
         try:
             await broker.queues.idle(name)
             if name not in broker.queues.by_name:
@@ -84,7 +84,7 @@ class RefusedMessages:
             await queue.shed(size, _client_of)
 
     def _queue(self, host: str) -> Queue | None:
-        name = qualify(host, QUEUE)
+        name = qualify(host, REFUSED_QUEUE)
         return self._broker.queue(name) if name in self._broker.queues.by_name else None
 
 
