@@ -41,7 +41,6 @@ metadata:
   name: plant
 spec:
   mirrors: 2
-  minInSyncReplicas: 2
   storage: {size: 1GiB, freeLimit: 128MiB}
   memory: {limit: 512MiB}
   listeners:

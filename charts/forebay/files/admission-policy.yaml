@@ -34,18 +34,9 @@ variables:
     ? string(dyn(object.metadata).annotations["forebay.dev/ignore-warnings"]) : '''').split('','').map(field, field.trim())'
 validations:
 - expression: request.kind.kind != "Store" || "spec.minInSyncReplicas" in variables.ignored || !(has(variables.spec.mirrors)
-    && variables.spec.mirrors == 1 && (!(has(variables.spec.minInSyncReplicas)) || has(variables.spec.minInSyncReplicas) &&
-    variables.spec.minInSyncReplicas == 1) && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"minInSyncReplicas\":")
-    || variables.owned.exists(fields, "f:minInSyncReplicas" in fields)))
+    && variables.spec.mirrors == 1 && !(has(variables.spec.minInSyncReplicas)))
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.minInSyncReplicas: is not set, so a primary that has
-    lost its mirrors confirms alone; set it and spec.mirrors to 2, or set it to 1 to keep publishing on one volume"'
-- expression: request.kind.kind != "Store" || "spec.minInSyncReplicas" in variables.ignored || !(has(variables.spec.mirrors)
-    && !(has(variables.spec.mirrors) && variables.spec.mirrors == 0 || has(variables.spec.mirrors) && variables.spec.mirrors
-    == 1) && (!(has(variables.spec.minInSyncReplicas)) || has(variables.spec.minInSyncReplicas) && variables.spec.minInSyncReplicas
-    == 1) && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"minInSyncReplicas\":")
-    || variables.owned.exists(fields, "f:minInSyncReplicas" in fields)))
-  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.minInSyncReplicas: is not set, so a primary that has
-    lost its mirrors confirms alone; set it to 2, or set it to 1 to keep publishing on one volume"'
+    lost its only mirror confirms alone; set spec.mirrors to 2, or set it to 1 to keep publishing on one volume"'
 - expression: request.kind.kind != "Store" || "spec.mqtt.backlogOverflow" in variables.ignored || !((has(variables.spec.listeners)
     && has(variables.spec.listeners.mqtt) || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners)
     && has(variables.spec.listeners.ws) || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) && (!(has(variables.spec.mqtt)
@@ -55,17 +46,6 @@ validations:
     in fields["f:mqtt"])))
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.backlogOverflow: is not set, so abandoned sessions
     can hold up publishers; set it to TrimOffline, or to BlockPublishers to drop nothing"'
-- expression: request.kind.kind != "Store" || "spec.mqtt.keepRefusedMessages" in variables.ignored || !((has(variables.spec.listeners)
-    && has(variables.spec.listeners.mqtt) || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners)
-    && has(variables.spec.listeners.ws) || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) && (!(has(variables.spec.mqtt)
-    && has(variables.spec.mqtt.keepRefusedMessages)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.keepRefusedMessages)
-    && variables.spec.mqtt.keepRefusedMessages == false) && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"keepRefusedMessages\":")
-    || variables.owned.exists(fields, "f:mqtt" in fields && "f:keepRefusedMessages" in fields["f:mqtt"])) && (!(has(variables.spec.mqtt)
-    && has(variables.spec.mqtt.dropRefusedMessages)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.dropRefusedMessages)
-    && variables.spec.mqtt.dropRefusedMessages == false) && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"dropRefusedMessages\":")
-    || variables.owned.exists(fields, "f:mqtt" in fields && "f:dropRefusedMessages" in fields["f:mqtt"])))
-  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.keepRefusedMessages: is not set, so one forbidden
-    message can silence an MQTT 3 device; set it to true, or to false to disconnect such a device"'
 - expression: request.kind.kind != "Store" || "spec.restoreFrom.allowEmpty" in variables.ignored || !(has(variables.spec.restoreFrom)
     && has(variables.spec.restoreFrom.allowEmpty) && variables.spec.restoreFrom.allowEmpty == true && !(has(variables.spec.restoreFrom)
     && has(variables.spec.restoreFrom.backup)))
@@ -97,19 +77,6 @@ validations:
     && !(has(variables.spec.deliveryLimit) && variables.spec.deliveryLimit == 0 || has(variables.spec.deadLetter)))
   messageExpression: '"StorePolicy/" + string(object.metadata.name) + ": spec.deadLetter: is not set, so a message that reaches
     deliveryLimit is deleted; set it to keep such messages, or add the annotation `forebay.dev/ignore-warnings: spec.deadLetter`"'
-- expression: request.kind.kind != "Shovel" || "spec.destination.store.exchange" in variables.ignored || !(has(variables.spec.source)
-    && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("::")
-    && has(variables.spec.destination) && has(variables.spec.destination.store) && !(has(variables.spec.destination) && has(variables.spec.destination.store)
-    && has(variables.spec.destination.store.exchange) || has(variables.spec.destination) && has(variables.spec.destination.store)
-    && has(variables.spec.destination.store.queue)))
-  messageExpression: '"Shovel/" + string(object.metadata.name) + ": spec.destination.store.exchange: is not set, so messages
-    from the source queue''s virtual host are published in /; set it to amq.topic to stay in that virtual host, or to /::amq.topic"'
-- expression: request.kind.kind != "Shovel" || "spec.deadLetter.exchange" in variables.ignored || !(has(variables.spec.source)
-    && has(variables.spec.source.store) && has(variables.spec.source.store.queue) && variables.spec.source.store.queue.matches("::")
-    && has(variables.spec.deadLetter) && !(has(variables.spec.deadLetter) && has(variables.spec.deadLetter.exchange) || has(variables.spec.deadLetter)
-    && has(variables.spec.deadLetter.queue)))
-  messageExpression: '"Shovel/" + string(object.metadata.name) + ": spec.deadLetter.exchange: is not set, so messages from
-    the source queue''s virtual host are published in /; set it to amq.topic to stay in that virtual host, or to /::amq.topic"'
 - expression: request.kind.kind != "Compaction" || "spec.archive.format" in variables.ignored || !(has(variables.spec.archive)
     && !(has(variables.spec.archive) && has(variables.spec.archive.format) || has(variables.spec.archive) && has(variables.spec.archive.bodySchema)
     || has(variables.spec.archive) && has(variables.spec.archive.protobuf) || has(variables.spec.archive) && has(variables.spec.archive.retention)

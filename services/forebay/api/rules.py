@@ -151,7 +151,7 @@ class NotAboveReplicas:
 
     def problems(self, value: Any) -> Iterator[Problem]:
         """Yield an error if the field's value is greater than the number of replicas."""
-        if get_field(value, self.field) > get_field(value, self.mirrors) + 1:
+        if (get_field(value, self.field) or 0) > get_field(value, self.mirrors) + 1:
             yield self.problem
 
     @property

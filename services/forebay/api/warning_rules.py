@@ -71,16 +71,6 @@ def how_to_ignore(field: str) -> str:
     return f"add the annotation `{IGNORE_WARNINGS}: spec.{field}`"
 
 
-def _lone_primary(mirrors: Condition, remedy: str) -> WarningRule:
-    return WarningRule(
-        "Store",
-        "minInSyncReplicas",
-        AllOf(mirrors, Unchosen("minInSyncReplicas", 1)),
-        "is not set, so a primary that has lost its mirrors confirms alone",
-        f"{remedy}, or set it to 1 to keep publishing on one volume",
-    )
-
-
 def _empty_start(kind: str) -> WarningRule:
     field = "restoreFrom.allowEmpty"
     return WarningRule(
@@ -170,8 +160,13 @@ def _custom_certificate(kind: str) -> Iterator[WarningRule]:
 
 
 DEFAULTS = (
-    _lone_primary(Equals("mirrors", 1), "set it and spec.mirrors to 2"),
-    _lone_primary(AllOf(Has("mirrors"), Not(Equals("mirrors", 0), Equals("mirrors", 1))), "set it to 2"),
+    WarningRule(
+        "Store",
+        "minInSyncReplicas",
+        AllOf(Equals("mirrors", 1), Not(Has("minInSyncReplicas"))),
+        "is not set, so a primary that has lost its only mirror confirms alone",
+        "set spec.mirrors to 2, or set it to 1 to keep publishing on one volume",
+    ),
     WarningRule(
         "Store",
         "mqtt.backlogOverflow",

@@ -44,7 +44,7 @@ def test_store_has_the_expected_defaults_including_fsync_always():
 
 def test_min_in_sync_replicas_must_not_exceed_the_replicas():
     mirrored = changed(STORE, "spec.mirrors", 2)
-    assert spec_of(mirrored).min_in_sync_replicas == 1
+    assert spec_of(mirrored).min_in_sync_replicas is None
     assert problems(mirrored, "spec.minInSyncReplicas", 3) == []
     assert problems(mirrored, "spec.minInSyncReplicas", 4) == [
         "spec.minInSyncReplicas: must not exceed mirrors + 1; lower it or raise mirrors"

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d90dd7e6ea4d0a93f114685fa9eeb8b3c06c15813efd0ad64fbc9c9401945f0f
+    forebay.dev/checksum: sha256:482257352098598f3e066b07a068498a4599eee8fa991fee3a909a7852c80b31
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1533,7 +1533,7 @@ spec:
                           message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
                       exchange:
                         description: 'Exchange to publish to, in the virtual host of the source queue. To choose the virtual
-                          host, write `HOST::NAME`. Default: `amq.topic` in the virtual host `/`.'
+                          host, write `HOST::NAME`. Default: `amq.topic`.'
                         type: string
                         maxLength: 255
                         x-kubernetes-validations:
@@ -1744,7 +1744,7 @@ spec:
                       message: expected dot-separated words without '*' or '#', e.g. orders.eu.new
                   exchange:
                     description: 'Exchange to publish to, in the virtual host of the source queue. To choose the virtual host,
-                      write `HOST::NAME`. Default: `amq.topic` in the virtual host `/`.'
+                      write `HOST::NAME`. Default: `amq.topic`.'
                     type: string
                     maxLength: 255
                     x-kubernetes-validations:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f1d6893c6a0b7e1b8db50518690fd7e53ecdf4a5f4fa9a6bf8445615a8536b39
+    forebay.dev/checksum: sha256:8e0b7fd700858c8602a319e1e26b4e1316c179d9e2b8e5f67309485e1e2ccda8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2152,16 +2152,15 @@ spec:
                     default: 1m30s
                   dropRefusedMessages:
                     description: Whether to acknowledge, drop and count a message that can never be accepted, such as one
-                      to a forbidden topic. Otherwise an MQTT 3 client is disconnected, and may send the same message again
-                      forever.
+                      to a forbidden topic. Mosquitto does that. It applies unless `keepRefusedMessages` is true.
                     type: boolean
                     default: false
                   keepRefusedMessages:
-                    description: Whether to keep refused messages in the queue `amq.mqtt.refused`. This applies to MQTT 3
-                      messages with QoS 1 or 2 whose topic is forbidden or invalid. Setting it also turns on `dropRefusedMessages`,
-                      so the client gets an acknowledgement and stays connected.
+                    description: 'Whether to acknowledge refused messages, and keep them in the queue `amq.mqtt.refused`.
+                      This applies to MQTT 3 messages with QoS 1 or 2 whose topic is forbidden or invalid. If both this and
+                      `dropRefusedMessages` are false, the client is disconnected, and may send the same message again forever.
+                      Default: true, unless `dropRefusedMessages` is set.'
                     type: boolean
-                    default: false
                   publishPresence:
                     description: Whether to publish a message below the topic `$presence` whenever a client connects or disconnects.
                     type: boolean
@@ -2178,7 +2177,6 @@ spec:
                   maxRetainedBytes: 256MiB
                   reconnectGracePeriod: 1m30s
                   dropRefusedMessages: false
-                  keepRefusedMessages: false
                   publishPresence: false
               tls:
                 description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
@@ -2446,14 +2444,13 @@ spec:
                 maximum: 4
                 default: 0
               minInSyncReplicas:
-                description: Number of replicas, including the primary, that must store a message before it is confirmed.
+                description: 'Number of replicas, including the primary, that must store a message before it is confirmed.
                   While fewer are in sync, publishers are blocked and consumers continue. With 2 and two mirrors, no confirmed
                   message depends on a single volume, and any one pod can be down. Like `mirrors`, it has no effect outside
-                  Kubernetes.
+                  Kubernetes. Default: 2 with two or more mirrors, once one of them has been in sync, and otherwise 1.'
                 type: integer
                 minimum: 1
                 maximum: 5
-                default: 1
               acceptOutdatedReplica:
                 description: Lets a Store without mirrors start from a volume that used to be a replica, and may therefore
                   lack messages. Set it to the value that the `ReplicaOutdated` error shows. That value applies only to the
@@ -2666,7 +2663,7 @@ spec:
               message: is only allowed when service.type is LoadBalancer; remove it
               reason: FieldValueForbidden
               fieldPath: .service.loadBalancerClass
-            - rule: self.minInSyncReplicas <= self.mirrors + 1
+            - rule: '!has(self.minInSyncReplicas) || self.minInSyncReplicas <= self.mirrors + 1'
               message: must not exceed mirrors + 1; lower it or raise mirrors
               fieldPath: .minInSyncReplicas
             - rule: '!self.?externalService.?listeners.hasValue() || (has(self.listeners.amqp) || !(''amqp'' in self.externalService.listeners))

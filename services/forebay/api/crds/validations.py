@@ -180,7 +180,7 @@ def _(rule: NotAbove, model: type[Model]) -> Iterator[Validation]:
 
 @rule_validations.register
 def _(rule: NotAboveReplicas, model: type[Model]) -> Iterator[Validation]:
-    yield _validation(f"self.{rule.field} <= self.{rule.mirrors} + 1", rule.problem)
+    yield _validation(f"!has(self.{rule.field}) || self.{rule.field} <= self.{rule.mirrors} + 1", rule.problem)
 
 
 @rule_validations.register

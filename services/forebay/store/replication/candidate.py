@@ -158,7 +158,7 @@ class Candidate:
         name, before = self._cluster.name, self._lease.record
         epoch = 1 + max(before.epoch, *(replica.state.epoch for replica in replicas))
         # Under the new epoch, the members of an outdated Lease would look current.
-        evidence = before if decision.by_lease else LeaseState()
+        evidence = before if decision.by_lease else LeaseState(mirrored=before.mirrored)
         if not await self._lease.write(evidence._replace(holder=name, epoch=epoch)):
             return False
         self._mirror.accepting = False
@@ -201,7 +201,8 @@ class Candidate:
             if decision.damaged:  # The damage stays pending until its messages are set aside.
                 await volume.save(damaged=False)
         members = (name, *(pod for pod in decision.eligible if pod != name))
-        if not await self._lease.write(LeaseState(name, epoch, volume.state.cluster, members, decision.floor)):
+        record = LeaseState(name, epoch, volume.state.cluster, members, decision.floor, self._lease.record.mirrored)
+        if not await self._lease.write(record):
             return False
         log.info("elected primary", epoch=epoch, cluster=volume.state.cluster, members=members)
         return True

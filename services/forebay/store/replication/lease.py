@@ -11,6 +11,7 @@ from forebay.runtime.leases.kube_lease import MISSING, NOTE, KubeLease, Requests
 
 CLUSTER = "forebay.dev/cluster"
 FLOOR = "forebay.dev/floor"
+MIRRORED = "forebay.dev/mirrored"
 
 
 class Position(NamedTuple):
@@ -46,6 +47,8 @@ class LeaseState(NamedTuple):
     """The in-sync replicas, the primary first. Empty if they are unknown."""
     floor: Position = Position()
     """A position in the replication stream that all in-sync replicas have stored."""
+    mirrored: bool = False
+    """Whether a mirror has been in sync since the Store has had two or more. `minInSyncReplicas` then defaults to 2."""
 
 
 class StoreLease(KubeLease):
@@ -110,6 +113,7 @@ class StoreLease(KubeLease):
         if self._body and record.epoch == self.record.epoch:
             spec["acquireTime"] = self._field("acquireTime") or spec["acquireTime"]
         ours = {NOTE: ",".join(record.members), CLUSTER: record.cluster, FLOOR: "{}.{}".format(*record.floor)}
+        ours[MIRRORED] = "true" if record.mirrored else "false"
         metadata = {**body["metadata"], "annotations": {**(body["metadata"].get("annotations") or {}), **ours}}
         method, path = ("PUT", self._path) if self._body else ("POST", self._collection)
         answer = await self._api.request(method, path, {**body, "metadata": metadata, "spec": spec})
@@ -137,4 +141,5 @@ def _parse(body: dict[str, Any]) -> LeaseState:
         annotations.get(CLUSTER, ""),
         tuple(filter(None, annotations.get(NOTE, "").split(","))),
         Position(int(epoch), int(step)) if epoch.isdecimal() and step.isdecimal() else Position(),
+        annotations.get(MIRRORED) == "true",
     )

@@ -36,15 +36,21 @@ class MinimumReplicas:
         """
         self._clock = clock
         self._on_change = on_change
-        self._minimum = 1
+        self._stated: int | None = None
+        self._default = 1
         self._in_sync = 0
         """Number of in-sync replicas, including the primary; 0 until this pod serves clients."""
         self._raised_at = (0.0, 0.0)
         """The wall-clock and monotonic times at which the alarm about too few in-sync replicas was raised."""
 
-    def require(self, minimum: int) -> None:
-        """Set the number of in-sync replicas below which publishers are blocked."""
-        self._minimum = minimum
+    @property
+    def required(self) -> int:
+        """The number of in-sync replicas below which publishers are blocked."""
+        return self._stated or self._default
+
+    def require(self, minimum: int | None) -> None:
+        """Apply `spec.minInSyncReplicas`, which is None if it is omitted."""
+        self._stated = minimum
         self._evaluate()
 
     def end(self) -> None:
@@ -52,18 +58,23 @@ class MinimumReplicas:
         self.ended = True
         self._on_change()
 
-    def count(self, in_sync: int) -> None:
-        """Set the number of replicas that hold every commit, including the primary."""
-        if in_sync != self._in_sync:
-            self._in_sync = in_sync
+    def count(self, in_sync: int, mirrored: bool = False) -> None:
+        """Set the number of replicas that hold every commit, including the primary.
+
+        `mirrored` is `LeaseState.mirrored`. Until it is true, the default minimum is 1, so that publishers do not wait
+        for the first copy to a new mirror.
+        """
+        default = 2 if mirrored else 1
+        if (in_sync, default) != (self._in_sync, self._default):
+            self._in_sync, self._default = in_sync, default
             self._evaluate()
 
     def _evaluate(self) -> None:
         before, self.problem = self.problem, ""
-        if 0 < self._in_sync < self._minimum:
+        if 0 < self._in_sync < self.required:
             self.problem = (
-                f"only {self._in_sync} of the {self._minimum} required replicas are in sync: bring the mirrors back, "
-                "or lower spec.minInSyncReplicas of the Store"
+                f"only {self._in_sync} of the {self.required} required replicas are in sync: bring the mirrors back, "
+                "or set a lower spec.minInSyncReplicas in the Store"
             )
         if self.problem and not before:
             self._raised_at = self._clock.wall(), self._clock.monotonic()

@@ -79,6 +79,7 @@ class Pod:
     async def _configure_primary(self) -> None:
         if self.primary:
             self.primary.in_sync.window_bytes = self._window_bytes
+            self.primary.in_sync.mirror_count = len(self._candidate.peers)
             self.primary.connector.configure(self._candidate.peers, relaxed=self._relaxed)
             if self._relaxed and not self.volume.state.unsynced_boot:
                 await self.volume.save(unsynced_boot=boot_id())

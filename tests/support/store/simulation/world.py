@@ -212,7 +212,7 @@ class World:
 
     def _check_copies(self, process, confirmed):
         """Record an error if a message that is still needed was confirmed with too few copies."""
-        minimum = process.service._applied.spec.min_in_sync_replicas
+        minimum = process.service._minimum.required
         needed = [pair for pair in confirmed if pair not in self.requested and pair[1] not in self.corrupted]
         holders = {pair: self.copies[pair] | self.copies[self.dead_letter_queue, pair[1]] for pair in needed}
         if few := [pair for pair in needed if len(holders[pair]) < minimum]:

@@ -223,3 +223,58 @@ async def test_former_mirror_serves_standalone_only_with_accept_outdated_replica
     del world.spec["acceptOutdatedReplica"]
     await restart_alone()
     assert (await world.on(node.process, node.process.hub.queue("plain").browse(0, 10))).deliveries
+
+
+async def is_confirmed(world):
+    publishing = world.publish("plain")
+    await asyncio.sleep(30)
+    return publishing.done() and publishing.result()
+
+
+async def kill(world, nodes):
+    for node in nodes:
+        node.kill()
+    await asyncio.sleep(30)
+
+
+@scenario
+async def test_by_default_two_mirrors_keep_a_lone_primary_from_confirming_also_after_its_restart(world):
+    (first, second), primary = world.mirrors(), world.primary.node
+    await kill(world, [first])
+    assert await is_confirmed(world)
+    await kill(world, [second])
+    assert not await is_confirmed(world)
+
+    await kill(world, [primary])
+    primary.start()
+    await world.until(lambda: world.primary)
+    assert not await is_confirmed(world)
+
+    first.start()
+    await world.until(lambda: not world.primary.hub.blocked)
+    assert await is_confirmed(world)
+
+
+@pytest.mark.parametrize("remedy", [{"minInSyncReplicas": 1}, {"mirrors": 1}])
+def test_lone_primary_confirms_once_the_manifest_allows_it(remedy):
+    async def run(world):
+        await world.start()
+        await kill(world, world.mirrors())
+        assert not await is_confirmed(world)
+        world.spec |= remedy
+        world.configure()
+        assert await is_confirmed(world)
+
+    simulate(run)
+
+
+def test_adding_a_second_mirror_blocks_no_publisher_while_the_first_is_down():
+    async def run(world):
+        await world.start()
+        await kill(world, world.mirrors())
+        assert await is_confirmed(world)
+        world.spec["mirrors"] = 2
+        world.configure()
+        assert await is_confirmed(world)
+
+    simulate(run, mirrors=1)

@@ -21,7 +21,7 @@ from forebay.store.replication.primary.comparison import ReplicaComparison
 from forebay.store.replication.primary.connector import Connector
 from forebay.store.replication.primary.damage_survey import DamageSurvey
 from forebay.store.replication.primary.followers import Followers
-from forebay.store.replication.primary.in_sync import HEARTBEAT_SECONDS, InSyncSet
+from forebay.store.replication.primary.in_sync import HEARTBEAT_SECONDS, InSyncSet, OnCopies
 from forebay.store.replication.primary.repairs import Repairs
 
 log = structlog.stdlib.get_logger(__name__)
@@ -30,7 +30,7 @@ log = structlog.stdlib.get_logger(__name__)
 class ServiceLinks(NamedTuple):
     """Callbacks through which the primary's replication code calls the Store service, which runs the queues."""
 
-    on_copies: Callable[[int], None]
+    on_copies: OnCopies
     """Callback that receives the number of replicas that hold every commit, whenever it may have changed."""
     recorder: Callable[[], Awaitable[LossRecorder]]
     """Async function that returns the recorder of lost messages, once the data catalog is open."""
