@@ -29,7 +29,7 @@ class Schedule:
         if self.random.random() < 0.2:
             world.spec["fsync"] = {"mode": "none"}
         if self.random.random() < 0.4:
-            world.spec["minInSyncReplicas"] = self.random.choice([2, 2, world.spec["mirrors"] + 1])
+            world.spec["minInSyncReplicas"] = self.random.choice([None, 2, world.spec["mirrors"] + 1])
 
     def _faults(self):
         faults = [self.kill, self.kill, self.crash_on_disk, self.power_loss, self.stop, self.pause, self.partition]

@@ -51,7 +51,7 @@ class World:
         self.nodes = self.network.nodes = {name: Node(self, name) for name in (f"pod-{n}" for n in range(mirrors + 1))}
         self.processes = []
         self.errors = []
-        self.spec = {"mirrors": mirrors}
+        self.spec = {"mirrors": mirrors, "minInSyncReplicas": 1}  # Many scenarios publish to a lone primary.
         self.queues = dict(QUEUES)
         self.corrupted = set()
         """Bodies that were damaged on a running replica."""

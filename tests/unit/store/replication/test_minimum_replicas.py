@@ -239,6 +239,7 @@ async def kill(world, nodes):
 
 @scenario
 async def test_by_default_two_mirrors_keep_a_lone_primary_from_confirming_also_after_its_restart(world):
+    await require(world, None)
     (first, second), primary = world.mirrors(), world.primary.node
     await kill(world, [first])
     assert await is_confirmed(world)
@@ -258,6 +259,7 @@ async def test_by_default_two_mirrors_keep_a_lone_primary_from_confirming_also_a
 @pytest.mark.parametrize("remedy", [{"minInSyncReplicas": 1}, {"mirrors": 1}])
 def test_lone_primary_confirms_once_the_manifest_allows_it(remedy):
     async def run(world):
+        del world.spec["minInSyncReplicas"]
         await world.start()
         await kill(world, world.mirrors())
         assert not await is_confirmed(world)
@@ -270,6 +272,7 @@ def test_lone_primary_confirms_once_the_manifest_allows_it(remedy):
 
 def test_adding_a_second_mirror_blocks_no_publisher_while_the_first_is_down():
     async def run(world):
+        del world.spec["minInSyncReplicas"]
         await world.start()
         await kill(world, world.mirrors())
         assert await is_confirmed(world)
