@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from integration.store_mqtt.calls import call, crash, events, queued
+from integration.store_mqtt.calls import call, configure, crash, events, queued
 from support.common.eventually import eventually
 from support.store.mqtt_pair import MqttPair
 from support.store.pods import StorePods
@@ -85,6 +85,7 @@ async def test_new_permission_leaves_devices_in_their_virtual_host(server, paho)
 
 
 async def test_disconnection_for_an_unacceptable_message_names_the_remedy(server, raw):
+    await configure(server, keepRefusedMessages=False)
     (device := raw("device")).publish("a/" * 40, b"x")
     assert device.read() is None
     assert "spec.mqtt.keepRefusedMessages" in (await events(server))["device", "INVALID_TOPIC"]

@@ -96,4 +96,4 @@ def test_messages_and_dead_letters_stay_in_the_virtual_host_of_the_source(queue,
     source = {"store": {"name": "main", "queue": queue}}
     selection, _ = selected(source=source, destination=TO_STORE, deadLetter={"name": "main", "address": "failed"})
     _, *destinations = selection.endpoints.values()
-    assert [spec.exchange for spec, *_ in destinations] == [exchange, exchange]
+    assert [each.spec.exchange for each in destinations] == [exchange, exchange]

@@ -27,13 +27,15 @@ async def assert_not_acknowledged(core, peer):
 
 
 @pytest.mark.parametrize("topic", ["forbidden", "a/#"])
-async def test_unacceptable_message_is_not_dropped_by_default(core, topic):
+async def test_unacceptable_message_is_not_acknowledged_if_keeping_is_off(core, topic):
+    configure(core, keep_refused_messages=False)
     peer = await connect(core, user=Device())
     peer.send(QOS_1, string(topic) + FIRST)
     await assert_not_acknowledged(core, peer)
 
 
-async def test_oversized_packet_is_not_dropped_by_default(core, monkeypatch):
+async def test_oversized_packet_is_not_acknowledged_if_keeping_is_off(core, monkeypatch):
+    configure(core, keep_refused_messages=False)
     monkeypatch.setattr(core.broker, "size_problem", lambda size: "too large" * (size > 1000))
     peer = await connect(core)
     packet = bytes([QOS_1]) + with_length(TOPIC + FIRST + bytes(2000))
@@ -42,7 +44,8 @@ async def test_oversized_packet_is_not_dropped_by_default(core, monkeypatch):
     assert (peer.transport.is_closing(), peer.transport.unread) == (True, b"")
 
 
-async def test_message_that_can_never_fit_one_queue_is_not_dropped_by_default(core):
+async def test_message_that_can_never_fit_one_queue_is_not_acknowledged_if_keeping_is_off(core):
+    configure(core, keep_refused_messages=False)
     await bind_small_queue(core, max_length_bytes=10, overflow="reject-publish")
     peer = await connect(core)
     peer.send(QOS_1, TOPIC + FIRST + bytes(50))

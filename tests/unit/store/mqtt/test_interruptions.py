@@ -85,6 +85,7 @@ async def test_every_connection_is_announced_with_its_end_even_after_a_power_los
 
 
 async def test_client_cannot_publish_presence(core):
+    configure(core, keep_refused_messages=False)
     await watch_presence(core)
     (await connect(core)).send(QOS_1, string("$presence/guest/other") + FIRST + b"{}")
     assert await presence(core, 2) == ["connected", "ACCESS_DENIED"]

@@ -88,7 +88,6 @@ async def test_client_cannot_publish_presence_events(core):
 @pytest.mark.parametrize(("head", "reply"), [(QOS_1, PUBACK), (QOS_2, PUBREC)])
 @pytest.mark.parametrize("topic", ["forbidden", "a/#"])
 async def test_unacceptable_message_is_kept_and_acknowledged_in_its_turn(core, head, reply, topic):
-    configure(core, keep_refused_messages=True)
     peer = await connect(core, user=Device())
     peer.send(QOS_1, TOPIC + b"\0\1before")
     peer.send(head, string(topic) + b"\0\2kept")
@@ -103,7 +102,6 @@ async def test_unacceptable_message_is_kept_and_acknowledged_in_its_turn(core, h
 
 
 async def test_kept_messages_of_the_largest_sender_give_way_first(core):
-    configure(core, keep_refused_messages=True)
     for name, bodies in ("oven", [b"hot"]), ("camera", [b"1", b"2", b"3"]):
         peer = await connect(core, name, user=Device())
         for body in bodies:
@@ -114,7 +112,6 @@ async def test_kept_messages_of_the_largest_sender_give_way_first(core):
 
 async def test_size_limit_of_the_kept_messages_counts_their_topics(core, monkeypatch):
     monkeypatch.setattr(refused, "MAX_BYTES", 25_000)
-    configure(core, keep_refused_messages=True)
     peer = await connect(core, user=Device())
     for body in b"1", b"2", b"3":
         await peer.publish(QOS_1, body, "a" * 10_000)
@@ -126,14 +123,12 @@ async def test_kept_message_needs_the_permission_to_read_its_queue(core):
         def may(self, permission, resource):
             return resource == "amq.topic"
 
-    configure(core, keep_refused_messages=True)
     await (await connect(core, user=Device())).publish(QOS_1, b"kept", "forbidden")
     with pytest.raises(PermissionDeniedError):
         core.session(TopicReader()).inspect("amq.mqtt.refused")
 
 
 async def test_message_that_cannot_be_kept_is_not_acknowledged(core):
-    configure(core, keep_refused_messages=True)
     core.broker.queues.reserved = {"amq.mqtt.refused"}
     peer = await connect(core, user=Device())
     peer.send(QOS_1, string("forbidden") + FIRST)

@@ -3,6 +3,7 @@
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import PermissionDeniedError
 from forebay.store.mqtt.wire import packets
 from forebay.store.mqtt.wire.fields import string
 from support.common.eventually import eventually
@@ -68,6 +69,7 @@ ROWS = [
 
 @table.each_row(ROWS)
 async def test_packet_needs_exactly_its_permissions(store, row):
+    store.spec = {"mqtt": {"keepRefusedMessages": False}}  # so that the client sees each refusal
     await table.check(store, row)
 
 
@@ -102,3 +104,15 @@ async def test_shared_subscription_must_lie_within_the_topic_filters(store):
         for pattern in ("other", "in/+", "#"):
             with pytest.raises(RefusedError, match="SUBACK 128"):
                 await subscribe(f"$share/group/{pattern}")(store, "app")
+
+
+async def test_refused_message_is_kept_where_only_a_user_with_full_access_can_read_it(store):
+    store.user("app", {"read": ".*", "write": ".*"}, tags=["administrator"])
+    store.user("device", {"mqtt": [{"publish": ["own/#"]}]})
+    store.user("reader", {"read": ".*", "topics": [{"exchange": "amq.topic", "read": "^own"}]})
+    async with store.running():
+        await publish(QOS_1, b"secret")(store, "device")
+
+        with pytest.raises(PermissionDeniedError, match="no access to refused MQTT messages: give it the tag"):
+            await store.call("Get", "reader", queue="amq.mqtt.refused")
+        assert (await store.call("GetQueue", "app", queue="amq.mqtt.refused")).status.ready == 1
