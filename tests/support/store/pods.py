@@ -104,6 +104,29 @@ class StorePods:
             if not server.is_running:
                 await server.start()
 
+    async def rejoin(self, server: StoreServer, within: float = 240) -> None:
+        """Start a pod, and wait until it is ready and all pods are in sync."""
+
+        async def is_ready() -> bool:
+            return (await server.page("readyz"))[0] == 200
+
+        await self.ensure_running(server)
+        await eventually(is_ready, within=within)
+        await self.wait_in_sync()
+
+    async def roll_out(self) -> None:
+        """Restart the pods one at a time."""
+        for server in reversed(self.pods.values()):
+            await server.stop()
+            await self.rejoin(server)
+
+    async def kill_primary(self) -> None:
+        """Kill the primary, and let it rejoin after the failover."""
+        name, server = self.holder, self.primary
+        await server.kill()
+        await self.wait_for_failover(name)
+        await self.rejoin(server)
+
     async def compare_replicas(self, within: float = 120) -> None:
         """Wait until the primary has compared its in-sync mirrors again. Assert that no repair was a surprise."""
         if not self._benchmark:

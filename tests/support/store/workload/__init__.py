@@ -9,5 +9,6 @@ The Stores have 128 to 256 MiB of memory and small tmpfs volumes, and serve gRPC
 - Ordinary consumption clears the alarms and frees the space.
 - In seeds that end in 3, a second tenant takes all that it can get, and the first is never refused or blocked.
 
-Seeds that end in 7 run `workers` instead: several workers through cuts, rollouts, failovers and restores.
+Seeds that end in 7 run `workers` instead: several workers through cuts, rollouts, failovers and restores. Seeds that
+end in 6 run `bad_jobs`: a full queue with default settings, whose jobs fail, hang or kill their workers.
 """

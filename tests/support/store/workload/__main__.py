@@ -9,6 +9,7 @@ os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
 
 import uvloop
 
+from support.store.workload.bad_jobs import BadJobsPlan, make_bad_jobs_plan, run_bad_jobs
 from support.store.workload.cluster import isolate
 from support.store.workload.plan import Plan, make_plan
 from support.store.workload.run import run
@@ -16,12 +17,12 @@ from support.store.workload.workers import WorkersPlan, make_workers_plan, run_w
 from support.workload.seeds import run_seeds
 
 
-def choose_plan(seed: int) -> Plan | WorkersPlan:
-    return make_workers_plan(seed) if seed % 10 == 7 else make_plan(seed)
+def choose_plan(seed: int) -> Plan | WorkersPlan | BadJobsPlan:
+    return {6: make_bad_jobs_plan, 7: make_workers_plan}.get(seed % 10, make_plan)(seed)
 
 
-async def run_plan(plan: Plan | WorkersPlan) -> str:
-    return await (run_workers(plan) if isinstance(plan, WorkersPlan) else run(plan))
+async def run_plan(plan: Plan | WorkersPlan | BadJobsPlan) -> str:
+    return await {Plan: run, WorkersPlan: run_workers, BadJobsPlan: run_bad_jobs}[type(plan)](plan)
 
 
 if __name__ == "__main__":

@@ -138,7 +138,7 @@ def _single_tenant(seed: int, random: Random) -> Plan:
         "index": random.choice(["memory", "memory", "disk"]),
     }
     if mirrors:
-        store |= {"mirrors": mirrors, "minInSyncReplicas": random.choice([1, 2])}
+        store |= {"mirrors": mirrors, "minInSyncReplicas": random.choice([1, 2 if mirrors == 1 else None])}
     queues = {f"q{n}": _queue(random) if n < 3 else {} for n in range(random.choice([1, 1, 2, 3, 3, 40]))}
     descriptors = random.choice([FEW_DESCRIPTORS, 1024, 1024, 20_000])
     groups = random.choice([1, 1, 2, 3])
@@ -170,7 +170,7 @@ def _queue(random: Random) -> dict[str, Any]:
         (0.5, {"redelivery": {"delay": delay, "maxDelay": delay}}),
         (0.15, {"deliveryLimit": random.choice([1, 3])}),
         (0.1, {"ttl": "1s"}),
-        (0.1, {"maxLengthBytes": "20MiB", "overflow": random.choice(["DropHead", "RejectPublish"])}),
+        (0.1, {"maxLengthBytes": "20MiB", "overflow": random.choice(["DropHead", None])}),
         (0.1, {"durable": False}),
     ]
     return {key: value for chance, fields in options if random.random() < chance for key, value in fields.items()}

@@ -137,15 +137,10 @@ class WorkersWorkload:
             await old.aclose()
 
     async def _roll_out_pods(self) -> None:
-        for pod in reversed(self._pods.pods.values()):
-            await pod.stop()
-            await self._restart(pod)
+        await self._pods.roll_out()
 
     async def _kill_primary(self) -> None:
-        name, pod = self._pods.holder, self._pods.primary
-        await pod.kill()
-        await self._pods.wait_for_failover(name)
-        await self._restart(pod)
+        await self._pods.kill_primary()
 
     async def _silence_primary(self) -> None:
         """Lose the primary's node: no packet is answered, no socket closes, and the proxies still lead there."""
@@ -170,15 +165,7 @@ class WorkersWorkload:
         await spare.aclose()
         self._spared = []
         await pod.kill()
-        await self._restart(pod)
-
-    async def _restart(self, pod) -> None:
-        async def is_ready() -> bool:
-            return (await pod.page("readyz"))[0] == 200
-
-        await self._pods.ensure_running(pod)
-        await eventually(is_ready, within=SECONDS)
-        await self._pods.wait_in_sync()
+        await self._pods.rejoin(pod)
 
     async def _restore(self) -> None:
         """Lose all pods while jobs run. Their results must not settle the restored messages."""
