@@ -37,7 +37,7 @@ REMEDIES = {
     "CatchingUp": "Wait until it is in sync.",
     "CertificatesUnreadable": "Replace the files, or the Secret that they come from, before they expire.",
     "DeadLettersBlocked": "Create, reattach or drain the queue that is bound to the dead-letter routing key.",
-    "DeadLettersSetAside": "Repair their target and run `forebay store resend`, or purge them.",
+    "DeadLettersSetAside": "Replay them, repair their target and run `forebay store resend`, or purge them.",
     "DestinationFailing": "Check the destination. The shovel retries by itself.",
     "DetachedDataExpired": "Restore a backup if you need these messages.",
     "ForwarderUnavailable": "Check the tracker and spec.url.",

@@ -45,8 +45,8 @@ _COUNTERS = {
     "lost": "Messages whose stored data is missing or damaged.",
 }
 _OTHER_COUNTERS = {
-    "dead_letters_dropped": "Dead letters dropped because of a cycle, or because deadLetter was removed.",
-    "dead_letters_set_aside": "Dead letters set aside, because a target did not take them.",
+    "dead_letters_dropped": "Dead letters that a declared queue dropped because of a cycle.",
+    "dead_letters_set_aside": "Dead letters set aside, because they had no target that took them.",
     "index_damage": "Missing or damaged parts of the queue's index.",
 }
 _STATES = {

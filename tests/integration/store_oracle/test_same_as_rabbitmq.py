@@ -49,7 +49,7 @@ async def test_death_history_counts_each_reject_and_retry_cycle(broker):
     assert taken.deaths == ((DEAD, "expired", 5), (MAIN, "rejected", 5))
 
 
-async def test_dead_letter_cycle_of_only_expiries_drops_the_message(broker):
+async def test_dead_letter_cycle_of_only_expiries_takes_the_message_out_of_both_queues(broker):
     # It stays in the second queue long enough for a poll to see it there.
     await broker.declare(
         {MAIN: QueueOptions(dead_letter=DEAD, ttl_ms=50), DEAD: QueueOptions(dead_letter=MAIN, ttl_ms=3000)}

@@ -150,6 +150,13 @@ class Session:
             raise self._denied(CONFIGURE, f"{describe('queue', name)}, which another user has claimed")
         return queue
 
+    def forwarding_source(self, name: str) -> Queue:
+        """Return a queue for a consumer that moves its messages elsewhere, as a replay does.
+
+        Only such a consumer may read the dead letters that are set aside.
+        """
+        return self._set_aside_queue(name) if is_set_aside_queue(name) else self.queue(name)
+
     def inspect(self, name: str) -> Queue:
         """Return a queue to inspect, which may be the queue of dead letters that no target accepted.
 

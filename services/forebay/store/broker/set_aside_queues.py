@@ -129,7 +129,10 @@ class SetAsideQueues:
         problem = f"dead letters that no target took are in {', '.join(sorted(holders)[:3])}"
         if dropped := sum(queue.live.core.counters.dropped for queue in holders.values() if queue.live):
             problem += f", and {dropped} older ones were dropped for lack of space"
-        remedy = "repair their target and run `forebay store resend`, or purge them"
+        remedy = (
+            "return them to their queues with `forebay store replay QUEUE`, "
+            "repair their target and run `forebay store resend QUEUE`, or purge them"
+        )
         yield Degradation("DeadLettersSetAside", f"{problem}: {remedy}")
 
     async def close(self) -> None:

@@ -151,7 +151,8 @@ class StoreServicer(GeneratedServicer):
         start = first_request.start
         budget = session.broker.deliveries
         with counted_stream(self._connections, session.principal), closing(session):
-            queue = await open_reply_queue(session, start) if start.reply_key else session.queue(start.queue)
+            find_queue = session.forwarding_source if start.forwarding and start.exclusive else session.queue
+            queue = await open_reply_queue(session, start) if start.reply_key else find_queue(start.queue)
             _, address = current_client()
             new_consumer = partial(StreamConsumer, queue, start, peer_name(context), budget, connection=address)
             stream = ConsumeStream(new_consumer)

@@ -33,6 +33,11 @@ class QueueRules(NamedTuple):
     """
     retains_dead_letters: bool = True
     """Whether the queue's default dead-letter strategy is `AtLeastOnce`."""
+    drops_dead_ends: bool = False
+    """Whether the queue deletes a message at its delivery limit if it has no dead-letter target, and in a cycle.
+
+    If not, it sets those messages aside, and also the dead letters that are waiting when it loses its target.
+    """
     keeps_set_aside_letters: bool = False
     """Whether the queue's undeliverable dead letters are protected as with the strategy `AtLeastOnce`.
 
@@ -58,6 +63,7 @@ _DECLARED = QueueRules(
     drops_lowest_priority=False,
     overflows_before_expiry=True,
     retains_dead_letters=False,
+    drops_dead_ends=True,
     delivers_past_lowered_limit=True,
 )
 CLASSIC = _DECLARED._replace(refuses_before_delivery=True)

@@ -150,7 +150,8 @@ class LiveQueue:
         self.readers: list[Callable[[], None]] = []
         """Callbacks that run when messages become ready, so that the Store can read or watch an internal queue.
 
-        If there are any, `dispatch` calls them instead of offering the messages to consumers.
+        If there are any, `dispatch` calls them instead of offering the messages to consumers. A queue of undeliverable
+        dead letters does both.
         """
         self.logged = spec.implementation == BUILT_IN and not spec.temporary
         """Whether this queue's changes are written to the Store's shared write-ahead log."""
@@ -507,8 +508,8 @@ class LiveQueue:
         return became_ready > 0
 
     def dispatch(self) -> None:
-        """Offer the messages that have become ready to the consumers, or call `readers` instead if there are any."""
-        if not self.readers:
+        """Offer the messages that have become ready to the consumers, and call the `readers`."""
+        if not self.readers or self.core.spec.sets_aside:
             self._guarded(self._dispatch)
         for reader in self.readers:
             self._guarded(reader)
@@ -620,9 +621,10 @@ class LiveQueue:
     def limit_deliveries(self, limited: bool) -> None:
         """Start or stop restricting deliveries, so that the queue's unacknowledged messages use no more memory.
 
-        The deliveries of an internal queue are never restricted.
+        The deliveries of a queue that only the Store itself reads are never restricted.
         """
-        self._guarded(lambda: self.dispatcher.limit(limited and not self.core.spec.internal))
+        spec = self.core.spec
+        self._guarded(lambda: self.dispatcher.limit(limited and (spec.sets_aside or not spec.internal)))
 
     # Calls
     def use(self) -> None:

@@ -163,27 +163,17 @@ class QueueSpec:
         return strategy == "at-least-once" if strategy else self.rules.retains_dead_letters
 
     @property
-    def has_own_dead_letter_target(self) -> bool:
-        """Whether the queue has a dead-letter target that does not come from a policy."""
-        return "dead_letter_exchange" in self.stated if self.inherits else self.has_dead_letter_target
-
-    @property
     def has_dead_letter_address(self) -> bool:
         """Whether all dead letters go to the default virtual host's `amq.topic` exchange with one fixed routing key.
 
-        Such dead letters need not name an exchange. They all have the same targets, so they keep their order, unless an
-        exchange further along their route examines the rest of the message.
+        Such dead letters need not name an exchange.
         """
         return self.dead_letter_exchange == TOPIC_EXCHANGE and bool(self.dead_letter_key)
 
     @property
-    def routes_letters(self) -> bool:
-        """Whether different dead letters of this queue may go to different target queues.
-
-        That is assumed if it has a dead-letter target, unless that is a fixed routing key on the default virtual host's
-        `amq.topic` exchange.
-        """
-        return self.has_dead_letter_target and not self.has_dead_letter_address
+    def sets_letters_aside(self) -> bool:
+        """Whether all of the queue's dead letters are set aside, because it is a StoreQueue without a target."""
+        return not (self.has_dead_letter_target or self.rules.drops_dead_ends)
 
     @property
     def has_dead_letter_target(self) -> bool:

@@ -204,13 +204,12 @@ async def test_message_with_the_highest_delivery_count_is_not_taken_for_rejected
     assert (volatile.status("q").ready, volatile.status("q").dead_letters_pending) == (1, 1)
 
 
-@pytest.mark.parametrize("from_policy", [False, True])
-async def test_only_removing_a_queues_own_target_drops_its_waiting_dead_letters(queues, from_policy):
-    await queues.open(replace(SOURCE, inherits=from_policy))
+async def test_waiting_dead_letters_outlast_their_target_while_they_cannot_be_set_aside(queues):
+    await queues.open(SOURCE)
     tap = await reject_all(queues)
     await tap.until(lambda: tap.deferred)
     await queues.apply(queue("q"))
-    await queues.until(lambda: "is bound" not in queues.status("q").dead_letter_problem)
+    await queues.until(lambda: "has no dead-letter target" in queues.status("q").dead_letter_problem)
     await queues.apply(SOURCE, queue("dead"))
     await queues.until(lambda: not queues.status("q").dead_letters_pending)
-    assert await queues.contents("dead") == (BODIES if from_policy else [])
+    assert await queues.contents("dead") == BODIES

@@ -137,8 +137,9 @@ async def test_dead_letter_cycle_with_a_rejection_continues_and_is_counted(timed
     assert delivery.message.deaths[1].first_ms < delivery.message.deaths[1].last_ms
 
 
-async def test_dead_letter_cycle_without_a_rejection_drops_the_message(timed):
-    await timed.open(queue("a", ttl_ms=1000, dead_letter_address="b"), queue("b", ttl_ms=1000, dead_letter_address="a"))
+async def test_cycle_of_declared_queues_without_a_rejection_drops_the_message(timed):
+    settings = {"ttl_ms": 1000, "declared": True}
+    await timed.open(queue("a", dead_letter_address="b", **settings), queue("b", dead_letter_address="a", **settings))
     await timed.publish("a", b"x")
     await timed.pass_time(1.1)
     await timed.until(lambda: timed.status("b").ready == 1)

@@ -252,14 +252,10 @@ async def test_waiting_letters_outlast_a_restart_without_their_target(core, sett
     await until(core, lambda: core.status("jobs").dead_letter_problem)
     await core.close()
     await core.open(replace(source, dead_letter_exchange=None, dead_letter_key=None))
-    if "max_length" in settings:
-        await until(core, lambda: core.status("jobs").counters.dead_letters_set_aside == len(BODIES))
-        assert await set_aside(core) == BODIES
-    else:
-        await until(core, lambda: core.status("jobs").dead_letter_problem)
-        await core.apply(source, queue("dead"))
-        await idle(core)
-        assert await core.contents("dead") == BODIES
+    await until(core, lambda: core.status("jobs").counters.dead_letters_set_aside == len(BODIES))
+    assert await set_aside(core, KEPT) == BODIES
+    await core.apply(source, queue("dead"))
+    assert (await resend(core, name=KEPT), await core.contents("dead")) == (len(BODIES), BODIES)
 
 
 async def test_oldest_waiting_letters_give_way_to_new_messages_and_are_set_aside(core):

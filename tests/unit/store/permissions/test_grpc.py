@@ -9,7 +9,7 @@ from pika.spec import BasicProperties, Queue
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.copy_keys import record_copies
 from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
-from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE
+from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE
 from support.common.eventually import eventually
 from support.store.socketless import EVERYTHING
 from unit.store.grpc.streams import Requests
@@ -51,6 +51,13 @@ async def consume(store, user):
         async for response in responses:
             if pb.ConsumeResponse.FromString(response).deliveries:
                 break
+
+
+async def forward(store, user, queue="jobs", **fields):
+    """Consume as a replay does, until the Store has answered."""
+    start = {"queue": queue, "credit": 1, "exclusive": True, "forwarding": True} | fields
+    async with aclosing(store.handle("Consume", Requests(pb.ConsumeRequest(start=start)), user)) as responses:
+        await anext(responses)
 
 
 async def claim(store):
@@ -100,6 +107,7 @@ ROWS = [
     Row("Send", send("old"), PUBLISH_TOPIC),
     Row("Send, exchange", send("old", exchange="events"), PUBLISH),
     Row("Consume", consume, ["read jobs"]),
+    Row("Consume, forwarding", forward, ["read jobs"]),
     unary("Get", JOBS, ["read jobs"]),
     unary("Purge", JOBS, ["read jobs"]),
     unary("Browse", JOBS, ["read jobs"], changes=False),
@@ -184,9 +192,10 @@ async def test_store_status_has_only_the_usage_of_own_virtual_hosts(shared):
     assert {each.virtual_host for each in usage} == {"shop"}
 
 
-async def test_letters_that_are_set_aside_need_an_administrator_with_full_access_to_their_host(store):
+@pytest.mark.parametrize("name", [SET_ASIDE, KEPT])
+async def test_letters_that_are_set_aside_need_an_administrator_with_full_access_to_their_host(store, name):
     async def is_listed(user):
-        return SET_ASIDE in str(await store.call("ListQueues", user))
+        return name in str(await store.call("ListQueues", user))
 
     administrator = {"tags": ["administrator"], "rabbitmqTags": True}
     lacking = {
@@ -196,19 +205,26 @@ async def test_letters_that_are_set_aside_need_an_administrator_with_full_access
         "topical": {"topics": [{"exchange": "amq.topic"}]},
     }
     store.spec = {"virtualHosts": [{"name": "shop"}]}
-    for name, change in lacking.items():
-        store.user(name, EVERYTHING | change, **administrator)
+    for user, change in lacking.items():
+        store.user(user, EVERYTHING | change, **administrator)
     store.user("untagged", EVERYTHING)
     store.user("admin", EVERYTHING, **administrator)
     async with store.running():
-        store.session().broker.set_aside.prepare(SET_ASIDE)
+        store.session().broker.set_aside.prepare(name)
         await eventually(lambda: is_listed("admin"), every=0.001)
         for rpc in ("GetQueue", "Browse", "Resend", "Purge"):
-            await store.call(rpc, "admin", queue=SET_ASIDE)
+            await store.call(rpc, "admin", queue=name)
             for user in (*lacking, "untagged"):
                 assert not await is_listed(user)
                 with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
-                    await store.call(rpc, user, queue=SET_ASIDE)
+                    await store.call(rpc, user, queue=name)
+        for user in (*lacking, "untagged"):
+            with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
+                await forward(store, user, name)
+        await forward(store, "admin", name)
+        for fields in ({"forwarding": False}, {"exclusive": False}):
+            with pytest.raises(NotFoundError):
+                await forward(store, "admin", name, **fields)
 
 
 async def test_mqtt_state_is_loaded_only_by_an_administrator_with_full_access(store):

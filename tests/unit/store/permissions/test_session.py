@@ -70,7 +70,11 @@ ROWS = [
 ]
 STEPS = {"check", "check_topic", "close", "prepare_delay", "publisher_name", "purge", "record"}
 """Parts of other operations. `purge` takes its queue from `queue` or `inspect`, so the protocols have its rows."""
-ADMINISTRATIVE = {"check_migration": ("jobs",), "resend": ("amq.set-aside", "", 1)}
+ADMINISTRATIVE = {
+    "check_migration": ("jobs",),
+    "resend": ("amq.set-aside", "", 1),
+    "forwarding_source": ("amq.set-aside.kept",),
+}
 """Operations that need the tag `administrator`, with their arguments."""
 
 FORBIDDEN = {

@@ -32,7 +32,7 @@ def answers(*targets, cycles=0, **facts):
         (answers(HEALTHY, CRASHED), Outcome.WAIT_FOR_ROOM, Outcome.SET_ASIDE),
         (answers(HEALTHY, FULL_TEMPORARY), Outcome.WAIT_FOR_ROOM, Outcome.DELIVER),
         (answers(FULL_TEMPORARY), Outcome.WAIT_FOR_ROOM, Outcome.SET_ASIDE),
-        (answers(cycles=1), Outcome.DROP_CYCLING, Outcome.DROP_CYCLING),
+        (answers(cycles=1), Outcome.SET_ASIDE, Outcome.SET_ASIDE),
         (answers(HEALTHY, cycles=1), Outcome.DELIVER, Outcome.DELIVER),
         (answers((RELAY, REFUSES)), Outcome.DELIVER, Outcome.SET_ASIDE),
         (answers((RELAY, REFUSES), passed_on={0}), Outcome.DELIVER, Outcome.DELIVER),
@@ -50,6 +50,12 @@ def test_ordered_letter_waits_in_line_for_a_full_target_and_behind_another_lette
     assert decide("held", Strategy.ALL_IN_ORDER, answers(HEALTHY), is_behind=True) is Outcome.WAIT_IN_LINE
 
 
+@pytest.mark.parametrize("strategy", Strategy)
+def test_queue_that_drops_cycles_drops_only_a_letter_without_another_target(strategy):
+    assert decide("held", strategy, answers(cycles=1), drops_cycles=True) is Outcome.DROP_CYCLING
+    assert decide("held", strategy, answers(HEALTHY, cycles=1), drops_cycles=True) is Outcome.DELIVER
+
+
 def test_subscriber_that_only_watches_is_no_destination():
     assert decide("held", Strategy.ANY_TARGET, answers(WATCHER)) is Outcome.SET_ASIDE
 
@@ -61,7 +67,7 @@ def test_subscriber_that_only_watches_is_no_destination():
         ("refused", answers(FULL), Outcome.RETURN),
         ("resent", answers(cycles=1), Outcome.SET_ASIDE),
         ("evicted", answers(), Outcome.SET_ASIDE),
-        ("abandoned", answers(), Outcome.DROP_ABANDONED),
+        ("refused", answers(cycles=1), Outcome.RETURN),
     ],
 )
 def test_outcome_depends_on_why_a_letter_is_sent(kind, found, expected):

@@ -9,14 +9,14 @@ from forebay.msgstore import DiskFullError
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1 import store_pb2
 from forebay.store.backing.run import Run
-from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE
+from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary import changes
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.steps import ReceivedStep
 from forebay.store.storage import Storage
 from support.common.fake_clock import FakeClock
-from support.store.hub import REJECT, RecordingConsumer
+from support.store.hub import REJECT, REQUEUE, RecordingConsumer
 from support.store.moves import RecordingDisk
 from support.store.simulation.world import scenario, simulate
 
@@ -124,6 +124,38 @@ def test_letter_that_is_set_aside_outlasts_a_failover_once(monkeypatch, store_mo
         assert world.primary.hub.router.internal[SET_ASIDE].ready_messages == 1
 
     simulate(run, 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4))
+def test_job_at_its_delivery_limit_is_set_aside_once_although_the_primary_crashes(seed):
+    async def run(world):
+        def kept():
+            queue = world.primary and world.primary.hub.router.internal.get(KEPT)
+            return queue.ready_messages if queue else 0
+
+        world.queues["work"] = {"bindings": ["work"], "deliveryLimit": 1}
+        await world.start()
+        assert await world.publish("work", size=5000)
+        old = world.primary
+        consumer = old.context.run(RecordingConsumer, old.hub, "work")
+        await world.on(old, consumer.deliveries(1))
+        await asyncio.sleep(1)
+        old.crash_in = seed + 1
+        old.context.run(consumer.settle, 1, disposition=REQUEUE)
+        await asyncio.sleep(20)
+        old.crash_in = 0
+        await world.until(world.all_in_sync)
+        new = world.primary
+        consumer = new.context.run(RecordingConsumer, new.hub, "work")
+        await asyncio.sleep(1)
+        new.context.run(consumer.poll)
+        new.context.run(consumer.close)
+        await world.until(kept)
+        assert (await world.contents("work"), kept()) == ([], 1)
+        await world.check_replicas()
+
+    simulate(run, seed)
 
 
 @pytest.mark.slow

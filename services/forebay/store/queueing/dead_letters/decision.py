@@ -7,12 +7,11 @@ from typing import Literal, NamedTuple
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.spec import QueueSpec
 
-LetterKind = Literal["held", "evicted", "abandoned", "refused", "resent"]
+LetterKind = Literal["held", "evicted", "refused", "resent"]
 """The reason why a batch of dead letters is being sent.
 
 - held: their queue has discarded the messages, for example because they were rejected or have expired.
 - evicted: they were waiting for a route, but must now leave because their queue has reached its length limit.
-- abandoned: they were waiting, and the dead-letter target has since been removed from their queue's definition.
 - refused: a full queue has refused the messages, so their publisher still has them.
 - resent: they were in a queue of undeliverable dead letters, and an administrator is sending them again.
 """
@@ -38,7 +37,6 @@ class Outcome(Enum):
     """The dead letter waits and is retried, because a target queue is full or has crashed."""
     WAIT_FOR_ROUTE = auto()
     DROP_CYCLING = auto()
-    DROP_ABANDONED = auto()
     DROP_UNWANTED = auto()
     """The message is dropped, because it is a delayed message that has no target queue when it is due.
 
@@ -119,18 +117,21 @@ class Answers(NamedTuple):
         return [queue.name for queue, _ in self.refusals if not (queue.temporary or _serves_mqtt_subscribers(queue))]
 
 
-def decide(kind: LetterKind, strategy: Strategy, answers: Answers, *, is_behind: bool = False) -> Outcome:
+def decide(
+    kind: LetterKind, strategy: Strategy, answers: Answers, *, is_behind: bool = False, drops_cycles: bool = False
+) -> Outcome:
     """Decide whether one dead letter is delivered, kept for later or dropped.
 
     `answers` has the responses of its target queues. `is_behind` is True if an earlier dead letter of the same queue
-    has to wait, and this one may not overtake it.
+    has to wait, and this one may not overtake it. `drops_cycles` is True if that queue drops a dead letter that would
+    form a cycle, as RabbitMQ does.
     """
-    if kind == "abandoned":
-        return Outcome.DROP_ABANDONED
     if is_behind:
         return Outcome.WAIT_IN_LINE
-    if answers.cycles and kind != "resent":
-        return Outcome.DROP_CYCLING
+    if answers.cycles:
+        if drops_cycles:
+            return Outcome.DROP_CYCLING
+        return Outcome.RETURN if kind == "refused" else Outcome.SET_ASIDE
     if strategy is Strategy.ANY_TARGET:
         if kind == "refused":
             return Outcome.DELIVER if answers.taken else Outcome.RETURN

@@ -4,6 +4,7 @@ It routes each dead letter, asks the targets whether they accept it, and then de
 """
 
 from collections.abc import Callable, Container, Sequence
+from itertools import chain
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.dead_letters import deaths, set_aside
@@ -27,6 +28,7 @@ from forebay.store.queueing.spec import QueueSpec
 
 Targets = list[tuple[str, ...]]
 """The names of the target queues, for each dead letter of a batch."""
+CYCLE = "they would circle forever: give their queue a dead-letter target that does not lead back"
 
 
 class _Offer:
@@ -52,6 +54,7 @@ class _Offer:
         self.refusal = ""
         """The reason given by the first target queue that refused a dead letter."""
         self._kind = kind
+        self._routed_shares = routed
         self._routed = fanouts(routed, len(letters))
         self._disposable = {at for at, m in enumerate(letters) if m.held.disposable} if source.delays else ()
 
@@ -91,8 +94,20 @@ class _Offer:
         is_behind = False
         for at, answers in enumerate(self.answers):
             if outcomes[at] not in WAITING:
-                outcomes[at] = decide(self._kind, self.strategy, answers, is_behind=is_behind)
+                drops_cycles = answers.cycles and self._drops_cycle(at)
+                outcomes[at] = decide(
+                    self._kind, self.strategy, answers, is_behind=is_behind, drops_cycles=drops_cycles
+                )
             is_behind = outcomes[at] is Outcome.WAIT_IN_LINE
+
+    def _drops_cycle(self, at: int) -> bool:
+        """Return whether to drop the dead letter at position `at`, which would form a cycle.
+
+        That is up to its queue. For one that an exchange has delayed, it is up to the queues that it would return to.
+        """
+        if not self.source.delays:
+            return self.source.rules.drops_dead_ends
+        return all(queue.spec.rules.drops_dead_ends for queue, positions in self._routed_shares if at in positions)
 
     def problem(self) -> str:
         """Return why some of these dead letters must wait, or go to the queue for undeliverable dead letters.
@@ -101,8 +116,22 @@ class _Offer:
         """
         for outcome in (Outcome.WAIT_FOR_ROUTE, Outcome.SET_ASIDE):
             if not self.refusal and outcome in self.outcomes:
-                return _no_route(self.source, self.letters[self.outcomes.index(outcome)])
+                at = self.outcomes.index(outcome)
+                return CYCLE if self.answers[at].cycles else _no_route(self.source, self.letters[at])
         return self.refusal
+
+    def to_set_aside(self) -> dict[str, list[int]]:
+        """Return the positions of the dead letters that must be set aside, by the name of the queue to keep them."""
+        positions: dict[str, list[int]] = {}
+        if Outcome.SET_ASIDE in self.outcomes:
+            usual = set_aside.queue_for(self.source, refused=bool(self.refusal))
+            for at, outcome in enumerate(self.outcomes):
+                if outcome is Outcome.SET_ASIDE:
+                    # The history names the virtual host, even if the source is the shared queue of delayed messages.
+                    cycles = self.answers[at].cycles and not self.source.sets_aside
+                    name = set_aside.kept_queue(self.letters[at].deaths[0].queue) if cycles else usual
+                    positions.setdefault(name, []).append(at)
+        return positions
 
 
 class LetterForwarder:
@@ -129,17 +158,27 @@ class LetterForwarder:
         """Send a queue's dead letters to their targets, according to its dead-letter strategy."""
         router = self._router
         targets: Targets
-        if kind in ("evicted", "abandoned"):
+        if kind == "evicted" or source.sets_letters_aside:
             strategy, targets = Strategy.ANY_TARGET, [()] * len(letters)
         elif source.delays:
             strategy, targets = Strategy.ALL_TARGETS, list(map(self._route_due, letters))
         elif not source.retains_dead_letters:
             strategy, targets = Strategy.ANY_TARGET, [router.route(letter, watched=True) for letter in letters]
-        elif source.has_dead_letter_address and router.topology.fixed_route(TOPIC_EXCHANGE, letters[0].address):
+        elif self._has_fixed_route(source, letters[0]):
             strategy, targets = Strategy.ALL_IN_ORDER, [router.route(letters[0])] * len(letters)
         else:
             strategy, targets = Strategy.ALL_TARGETS, list(map(router.route, letters))
         return self._carry_out(source, kind, strategy, letters, targets)
+
+    def _has_fixed_route(self, source: QueueSpec, letter: pb.Message) -> bool:
+        """Return whether `letter` has target queues, and every other dead letter of `source` has the same ones."""
+        topology, exchange = self._router.topology, _exchange_of(letter)
+        if not topology.fixed_route(exchange, letter.address):
+            return False
+        if source.dead_letter_key is not None:
+            return True
+        bindings = topology.bindings_from(exchange) if topology.exchanges[exchange].type == "fanout" else ()
+        return bool(bindings) and not any(binding.to_exchange for binding in bindings)
 
     def resend(self, queue: QueueSpec, source: str, letters: Sequence[pb.Message]) -> Forwarded:
         """Try again to forward `letters`, undeliverable dead letters that were kept in `queue`.
@@ -160,14 +199,10 @@ class LetterForwarder:
         offer.ask()
         forwarded = Forwarded(offer.outcomes, offer.problem(), strategy.wait)
 
-        keeper = None
-        while Outcome.SET_ASIDE in offer.outcomes:
-            name = set_aside.queue_for(source, refused=bool(offer.refusal))
-            if (keeper := self._router.internal.get(name)) and keeper.live:
-                break
-            if self.prepare_set_aside(name):
+        while missing := {name: each for name, each in offer.to_set_aside().items() if not self._is_running(name)}:
+            if any(map(self.prepare_set_aside, missing)):
                 return Forwarded([Outcome.WAIT_IN_LINE] * len(letters))
-            for at in forwarded.positions(Outcome.SET_ASIDE):
+            for at in chain.from_iterable(missing.values()):
                 offer.outcomes[at] = Outcome.WAIT_FOR_ROOM
             offer.withdraw_waiting()
             offer.ask()
@@ -179,19 +214,21 @@ class LetterForwarder:
             refused = {at for _, admission in offer.admitted for at in admission.refused}
             offer.decide(passed_on=refused - confirm.broken)
             confirm.broken -= refused
-        if keeper and Outcome.SET_ASIDE in offer.outcomes:
-            self._set_aside(keeper, offer, forwarded)
+        for name, positions in offer.to_set_aside().items():
+            self._set_aside(self._router.internal[name], positions, offer, forwarded)
         forwarded.note_losses()
         if source.delays:
             self._router.delayed_bytes.release_with(letters, forwarded)
         return forwarded
 
-    def _set_aside(self, keeper: QueueProcess, offer: _Offer, forwarded: Forwarded) -> None:
-        """Store undeliverable dead letters in the queue `keeper`.
+    def _is_running(self, name: str) -> bool:
+        return bool((queue := self._router.internal.get(name)) and queue.live)
+
+    def _set_aside(self, keeper: QueueProcess, positions: Sequence[int], offer: _Offer, forwarded: Forwarded) -> None:
+        """Store the undeliverable dead letters at `positions` in the queue `keeper`.
 
         If only some targets took a message, record the queues that still need it.
         """
-        positions = forwarded.positions(Outcome.SET_ASIDE)
         copies = [pb.Message()] * len(offer.letters)  # Empty messages keep the positions of the batch.
         for at in positions:
             letter, answers = offer.letters[at], offer.answers[at]
@@ -215,12 +252,16 @@ class LetterForwarder:
         return tuple(name for name in router.route(letter) if name in router.queues or name == DELAYED)
 
 
+def _exchange_of(letter: pb.Message) -> str:
+    return letter.exchange if letter.HasField("exchange") else TOPIC_EXCHANGE
+
+
 def _no_route(source: QueueSpec, letter: pb.Message) -> str:
     if not source.has_dead_letter_target:
-        return "the queue has no dead-letter target any more: give it one, or purge"
+        return "the queue has no dead-letter target: give it one, or purge"
     if letter.deaths and not letter.HasField("exchange"):
         return f"no queue is bound to the dead-letter routing key {letter.address}: create or reattach one"
-    exchange = letter.exchange if letter.HasField("exchange") else TOPIC_EXCHANGE
+    exchange = _exchange_of(letter)
     return (
         f"exchange {exchange!r} is missing or has no queue for the routing key {letter.address!r}: bind one, or purge"
     )

@@ -12,7 +12,7 @@ from forebay.store.backing.run_queue import count_fitting
 from forebay.store.queueing.commit.moves import Move
 from forebay.store.queueing.dead_letters import deaths
 from forebay.store.queueing.dead_letters.deaths import Reason
-from forebay.store.queueing.dead_letters.decision import STAYING, WAITING, LetterKind, Outcome
+from forebay.store.queueing.dead_letters.decision import STAYING, WAITING, Outcome
 from forebay.store.queueing.dead_letters.forwarded import Forward, Forwarded
 from forebay.store.queueing.dead_letters.parked import BATCH_BYTES, BATCH_MESSAGES, Cause, LetterBatch, Rejection
 from forebay.store.queueing.dead_letters.set_aside import NO_EXCHANGE
@@ -73,12 +73,6 @@ class DeadLetterPublisher:
         self._waiting = WaitingLetters(core, topology, self._rejections, on_waiting)
         self.unrouted = self._waiting.unrouted
         """The waiting dead letters that have no target queue. They count toward this queue's length limits."""
-        self._had_own_target = core.spec.has_own_dead_letter_target
-        """Whether the queue's dead-letter target came from its own definition, rather than from a policy.
-
-        If so, removing the target is deliberate, and the waiting dead letters may be dropped. A policy's target can
-        disappear by accident, when another policy takes precedence.
-        """
         self._in_flight = self._in_flight_bytes = 0
         self._deletion_logs = deletion_logs
         self._warnings: dict[str, ThrottledLog] = {}
@@ -96,25 +90,28 @@ class DeadLetterPublisher:
     def discard(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
         """Dead-letter messages that were taken from the queue, or delete them if it has no dead-letter target.
 
-        There is one exception to the deletion. Messages that may already have been waiting to be dead-lettered are kept
-        as dead letters, unless `reason` is a rejection.
+        There are two exceptions to the deletion. A StoreQueue sets aside a message at its delivery limit. Messages that
+        may already have been waiting to be dead-lettered are kept as dead letters, unless `reason` is a rejection.
         """
-        core = self._core
-        if not core.spec.has_dead_letter_target:
+        spec = self._core.spec
+        if not (spec.has_dead_letter_target or (reason == deaths.DELIVERY_LIMIT and spec.sets_letters_aside)):
             runs, unwanted = self._rejections.split_waiting(runs) if reason != deaths.REJECTED else ((), runs)
             if unwanted:
                 self._remove(spans_of(unwanted), reason)
                 self._report_deleted(reason)
         if runs:
-            self._had_own_target = core.spec.has_own_dead_letter_target
-            core.begin_dead_lettering(runs)
-            cause = Cause(reason, total(runs), rejection)
-            self._waiting.add([LetterBatch(span, cause) for run in runs for span in _parts(run)])
-            if self.problem and not core.spec.routes_letters:
-                cause.defer()
-            core.wake()
+            self.add(runs, reason, rejection)
         elif rejection:
-            core.wait(rejection)
+            self._core.wait(rejection)
+
+    def add(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
+        """Dead-letter messages that were taken from the queue. They are kept even if it has no dead-letter target."""
+        self._core.begin_dead_lettering(runs)
+        cause = Cause(reason, total(runs), rejection)
+        self._waiting.add([LetterBatch(span, cause) for run in runs for span in _parts(run)])
+        if self.problem and self._waiting.is_paused:
+            cause.defer()
+        self._core.wake()
 
     def forward_refused(self, contents: Sequence[bytes], done: Callable[[Set[int]], None]) -> Set[int]:
         """Dead-letter new messages that the queue has refused because of its length limit.
@@ -214,7 +211,7 @@ class DeadLetterPublisher:
 
         letters = self._letters([content for run in loaded for content in run.contents or ()], batch.cause.reason)
         with self._moves.all.open() as move:
-            forwarded = self._forward(self._core.spec, letters, self._kind(batch))
+            forwarded = self._forward(self._core.spec, letters, "evicted" if batch.evicted else "held")
             leaving = {at: seqs[at] for at in forwarded.leaving()}
             if forwarded.join(move):
                 self._release_with(move, batch.select(list(leaving.values())))
@@ -244,13 +241,6 @@ class DeadLetterPublisher:
         if not forwarded.is_moved:
             self._release(batch.select([sent[at] for at in forwarded.leaving()]))
         self._core.wake()
-
-    def _kind(self, batch: LetterBatch) -> LetterKind:
-        if batch.evicted:
-            return "evicted"
-        spec = self._core.spec
-        is_abandoned = self._had_own_target and spec.retains_dead_letters and not spec.has_dead_letter_target
-        return "abandoned" if is_abandoned else "held"
 
     def _letters(self, contents: Sequence[bytes], reason: Reason) -> list[pb.Message]:
         spec, now = self._core.spec, self._core.now_ms
@@ -338,13 +328,9 @@ class DeadLetterPublisher:
         if set_aside:
             counters.dead_letters_set_aside += set_aside
             self._warn("dead letters are set aside", count=set_aside, problem=forwarded.problem)
-        self._count_dropped(cycling, "they would cycle forever")
-        self._count_dropped(outcomes.count(Outcome.DROP_ABANDONED), "spec.deadLetter was removed")
-
-    def _count_dropped(self, count: int, reason: str) -> None:
-        if count:
-            self._core.counters.dead_letters_dropped += count
-            self._warn("dead letters are dropped", count=count, reason=reason)
+        if cycling:
+            counters.dead_letters_dropped += cycling
+            self._warn("dead letters are dropped", count=cycling, reason="they would cycle forever")
 
     def _report_deleted(self, reason: Reason) -> None:
         spec = self._core.spec

@@ -15,7 +15,7 @@ KEPT = "amq.set-aside.kept"
 NO_EXCHANGE = "amq.none"
 """Name of an exchange that can never exist, so that messages sent to it are unroutable.
 
-A queue that no longer has a dead-letter target addresses its remaining dead letters to this exchange.
+A queue without a dead-letter target addresses its dead letters to this exchange.
 """
 
 
@@ -31,11 +31,18 @@ def queue_for(source: QueueSpec, *, refused: bool) -> str:
     """
     if source.sets_aside:
         return source.name
+    if source.sets_letters_aside:
+        return kept_queue(source.name)
     was_to_wait = source.retains_dead_letters or source.rules.keeps_set_aside_letters
     were_promised = was_to_wait or not source.has_dead_letter_target
     may_drop = source.temporary or (source.overflow == "drop-head" and has_limit(source))
     is_kept = were_promised and (refused or not may_drop)
     return qualify(split(source.name)[0], KEPT if is_kept else SET_ASIDE)
+
+
+def kept_queue(source: str) -> str:
+    """Return the name of the queue `KEPT` in the virtual host of the queue `source`."""
+    return qualify(split(source)[0], KEPT)
 
 
 def with_refusals(letter: pb.Message, queues: Sequence[str]) -> pb.Message:

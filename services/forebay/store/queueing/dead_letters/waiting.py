@@ -85,6 +85,11 @@ class WaitingLetters:
         return bool(self.head or self._tail.count) and not self._paused_until
 
     @property
+    def is_paused(self) -> bool:
+        """Whether the first dead letter waits for a retry, and holds up the others."""
+        return bool(self._paused_until)
+
+    @property
     def memory_bytes(self) -> int:
         """Estimated memory for tracking the waiting dead letters that are kept only on disk."""
         return sum(part.memory_bytes for part in self._parked) if self._core.parked else 0

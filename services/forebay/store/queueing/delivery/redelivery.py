@@ -317,7 +317,7 @@ class Redelivery:
         """
         for run, before in _by_count(runs):
             if before > MAX_COUNTED:
-                self._dead_letters.discard([run], deaths.REJECTED)
+                self._dead_letters.add([run], deaths.REJECTED)
             else:
                 yield run
 
