@@ -94,7 +94,7 @@ class KindPage(NamedTuple):
 PAGES = {
     "Store": KindPage("store/index.md", "storage memory mirrors minInSyncReplicas listeners clients"),
     "StoreQueue": KindPage(
-        "store/queues.md", "bindings alwaysPersistent ttl maxLength maxLengthBytes overflow deadLetter deliveryLimit"
+        "store/queues.md", "bindings ttl maxLength maxLengthBytes overflow deadLetter deliveryLimit"
     ),
     "StoreExchange": KindPage("store/amqp.md", "type exchangeName virtualHost"),
     "StoreUser": KindPage("store/users.md", "username passwordFrom permissions"),

@@ -12,7 +12,6 @@ metadata: {name: orders}
 spec:
   storeRef: {name: main}
   bindings: ["orders.#"]
-  alwaysPersistent: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreExchange
@@ -39,7 +38,6 @@ spec:
   pattern: '^jobs\.'
   applyTo: Queues
   maxLength: 100000
-  overflow: RejectPublish
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreImport

@@ -30,4 +30,3 @@ metadata:
 spec:
   storeRef: {name: main}
   bindings: ["plant.#"]
-  alwaysPersistent: true

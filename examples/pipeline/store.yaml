@@ -20,7 +20,6 @@ metadata:
 spec:
   storeRef:
     name: main
-  alwaysPersistent: true
   bindings: ["orders.#"]
 ---
 apiVersion: forebay.dev/v1alpha1
@@ -30,7 +29,6 @@ metadata:
 spec:
   storeRef:
     name: main
-  alwaysPersistent: true
   bindings: [orders.express]
 ---
 apiVersion: forebay.dev/v1alpha1

@@ -19,7 +19,6 @@ metadata:
 spec:
   storeRef: {name: west}
   bindings: [orders]
-  alwaysPersistent: true
 ---
 # Its ports differ only so that both Stores can run on one machine.
 apiVersion: forebay.dev/v1alpha1
@@ -38,7 +37,6 @@ metadata:
 spec:
   storeRef: {name: east}
   bindings: [orders]
-  alwaysPersistent: true
 ---
 # With `forebay up`, the table is the directory .forebay/volumes/lake/orders.
 apiVersion: forebay.dev/v1alpha1

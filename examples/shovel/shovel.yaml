@@ -28,7 +28,6 @@ metadata:
 spec:
   storeRef: {name: branch}
   bindings: ["sales.#", "returns.#"]
-  alwaysPersistent: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: StoreQueue
@@ -36,7 +35,6 @@ metadata:
   name: undeliverable
 spec:
   storeRef: {name: branch}
-  alwaysPersistent: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Store
@@ -57,4 +55,3 @@ metadata:
 spec:
   storeRef: {name: office}
   bindings: ["sales.#"]
-  alwaysPersistent: true

@@ -7,7 +7,6 @@ spec:
   storeRef:
     name: main
   bindings: ["orders.#"]
-  alwaysPersistent: true
 ---
 # `jobs` is a priority queue. A message is dead-lettered to `rejects` after five deliveries or one hour in the queue.
 apiVersion: forebay.dev/v1alpha1
@@ -22,7 +21,6 @@ spec:
   deliveryLimit: 5
   deadLetter:
     address: rejects
-  alwaysPersistent: true
 ---
 # `rejects` keeps the newest 10,000 messages, up to 64 MiB in total.
 apiVersion: forebay.dev/v1alpha1
@@ -35,4 +33,3 @@ spec:
   maxLength: 10000
   maxLengthBytes: 64MiB
   overflow: DropHead
-  alwaysPersistent: true

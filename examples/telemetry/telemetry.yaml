@@ -69,7 +69,6 @@ spec:
   storeRef: {name: plant}
   # The Shovel's address, and the MQTT topics plant/+/temperature.
   bindings: [readings, plant.*.temperature]
-  alwaysPersistent: true
 ---
 # Keeps moving the queue to a typed table. With `forebay up`, the claim is the directory .forebay/volumes/lake.
 apiVersion: forebay.dev/v1alpha1

@@ -14,4 +14,3 @@ metadata:
 spec:
   storeRef: {name: shop}
   bindings: ["orders.#"]
-  alwaysPersistent: true

@@ -12,7 +12,6 @@ metadata:
   name: orders
 spec:
   storeRef: {name: shop}
-  alwaysPersistent: true
   deliveryLimit: 5
   deadLetter: {address: orders-failed}
 ---
@@ -22,7 +21,6 @@ metadata:
   name: orders-failed
 spec:
   storeRef: {name: shop}
-  alwaysPersistent: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Router

@@ -11,8 +11,6 @@ metadata:
   name: invoices
 spec:
   storeRef: {name: main}
-  # Jobs survive a restart even if an AMQP client publishes them as transient.
-  alwaysPersistent: true
   # A failed job is retried after 1 s and 2 s, and then moves to the queue below.
   redelivery: {delay: 1s, maxDelay: 1m}
   deliveryLimit: 3
@@ -26,4 +24,3 @@ metadata:
   name: invoices-failed
 spec:
   storeRef: {name: main}
-  alwaysPersistent: true

@@ -11,7 +11,6 @@ metadata:
   name: orders
 spec:
   storeRef: {name: shop}
-  alwaysPersistent: true
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Router

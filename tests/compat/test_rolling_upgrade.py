@@ -69,7 +69,7 @@ async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(t
         server.code = released
     for name in ("orders", "later", "dead"):
         pods.queue(name)
-    pods.queue("bounded", maxLength=3, deadLetter={"address": "dead"})
+    pods.queue("bounded", maxLength=3, overflow="DropHead", deadLetter={"address": "dead"})
     traffic, received = Traffic(pods), {name: [] for name in ("orders", "later", "bounded", "dead")}
 
     async def has_received_all():

@@ -7,7 +7,7 @@ from datetime import date
 
 import pytest
 import pytest_asyncio
-from pika.exceptions import ChannelClosedByBroker, UnroutableError
+from pika.exceptions import ChannelClosedByBroker, NackError, UnroutableError
 
 from compat import store_state as state
 from compat.channels import amqp_channel, bodies, get_all, publish, wait_for_depth, wait_for_messages
@@ -92,8 +92,10 @@ async def test_no_damage_is_reported(server):
 
 def test_invalid_policy_keeps_its_last_valid_settings(channel):
     channel.queue_declare("short")
-    publish(channel, "short", b"1", b"2", b"3")
-    assert bodies(channel, "short") == [b"2", b"3"]
+    publish(channel, "short", b"1", b"2")
+    with pytest.raises(NackError):
+        publish(channel, "short", b"3")
+    assert bodies(channel, "short") == [b"1", b"2"]
 
 
 def test_quorum_queue_keeps_the_priorities_of_a_former_default(channel):

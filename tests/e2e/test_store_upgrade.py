@@ -53,7 +53,7 @@ def broker_manifests() -> list[Body]:
         *({"name": name} for name in ("recent", "older", "retired")),
     ]
     bindings = [{"source": "amq.topic", "destination": name, "routingKey": "jobs"} for name in ("jobs", "recent")]
-    overflow = {"maxLength": RECENT, "deadLetter": {"exchange": "", "address": "older"}}
+    overflow = {"maxLength": RECENT, "overflow": "DropHead", "deadLetter": {"exchange": "", "address": "older"}}
     return [
         *manifests(mirrors=2, minInSyncReplicas=2, listeners={"amqp": {}, "mqtt": {}}, grants=[grant]),
         *fleet_manifests(),

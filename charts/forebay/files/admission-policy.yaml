@@ -17,8 +17,6 @@ matchConstraints:
     - routers
     - scheduledbackups
     - shovels
-    - storepolicies
-    - storequeues
     - stores
 variables:
 - name: spec
@@ -58,25 +56,6 @@ validations:
   messageExpression: '"Outfeed/" + string(object.metadata.name) + ": spec.restoreFrom.allowEmpty: is true, so a mistyped location
     starts the Outfeed without its data; remove it once the first backup exists, or add the annotation `forebay.dev/ignore-warnings:
     spec.restoreFrom.allowEmpty`"'
-- expression: request.kind.kind != "StoreQueue" || "spec.overflow" in variables.ignored || !((has(variables.spec.maxLength)
-    || has(variables.spec.maxLengthBytes)) && !(has(variables.spec.deadLetter)) && (!(has(variables.spec.overflow)) || has(variables.spec.overflow)
-    && variables.spec.overflow == "DropHead") && (variables.applied != '' || size(variables.owned) > 0) && !(variables.applied.contains("\"overflow\":")
-    || variables.owned.exists(fields, "f:overflow" in fields)))
-  messageExpression: '"StoreQueue/" + string(object.metadata.name) + ": spec.overflow: is not set, so a full queue drops confirmed
-    messages; set it to RejectPublish, or to DropHead to drop the oldest"'
-- expression: request.kind.kind != "StorePolicy" || "spec.overflow" in variables.ignored || !((has(variables.spec.maxLength)
-    || has(variables.spec.maxLengthBytes)) && !(has(variables.spec.deadLetter)) && !(has(variables.spec.overflow)))
-  messageExpression: '"StorePolicy/" + string(object.metadata.name) + ": spec.overflow: is not set, so a full queue drops
-    confirmed messages; set it to RejectPublish, or add the annotation `forebay.dev/ignore-warnings: spec.overflow` to drop
-    the oldest"'
-- expression: request.kind.kind != "StoreQueue" || "spec.deadLetter" in variables.ignored || !(has(variables.spec.deliveryLimit)
-    && !(has(variables.spec.deliveryLimit) && variables.spec.deliveryLimit == 0 || has(variables.spec.deadLetter)))
-  messageExpression: '"StoreQueue/" + string(object.metadata.name) + ": spec.deadLetter: is not set, so a message that reaches
-    deliveryLimit is deleted; set it to keep such messages, or add the annotation `forebay.dev/ignore-warnings: spec.deadLetter`"'
-- expression: request.kind.kind != "StorePolicy" || "spec.deadLetter" in variables.ignored || !(has(variables.spec.deliveryLimit)
-    && !(has(variables.spec.deliveryLimit) && variables.spec.deliveryLimit == 0 || has(variables.spec.deadLetter)))
-  messageExpression: '"StorePolicy/" + string(object.metadata.name) + ": spec.deadLetter: is not set, so a message that reaches
-    deliveryLimit is deleted; set it to keep such messages, or add the annotation `forebay.dev/ignore-warnings: spec.deadLetter`"'
 - expression: request.kind.kind != "Compaction" || "spec.archive.format" in variables.ignored || !(has(variables.spec.archive)
     && !(has(variables.spec.archive) && has(variables.spec.archive.format) || has(variables.spec.archive) && has(variables.spec.archive.bodySchema)
     || has(variables.spec.archive) && has(variables.spec.archive.protobuf) || has(variables.spec.archive) && has(variables.spec.archive.retention)

@@ -373,7 +373,7 @@ class MatchesUnless:
 class RequiresFlag:
     """A validation rule that the flag `field` may be true only if the flag `other` is true too.
 
-    Both fields must have default values.
+    The flag `other` must have a default value.
     """
 
     field: str

@@ -1,9 +1,6 @@
 """Warnings about risky settings of a single resource.
 
 `forebay validate` shows them, and so does `kubectl apply` through the Helm chart's admission policy.
-
-Some defaults are risky, but cannot be changed because programs may rely on them. To silence the warning about such a
-default, a manifest sets the field explicitly, or lists it in the annotation `IGNORE_WARNINGS`.
 """
 
 from collections.abc import Iterable, Iterator
@@ -28,7 +25,7 @@ from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.api.violations import Violation
 
 IGNORE_WARNINGS = "forebay.dev/ignore-warnings"
-"""Annotation that turns off warnings. Its value is a comma-separated list of fields, such as `spec.overflow`."""
+"""Annotation that turns off warnings. Its value is a comma-separated list of fields, such as `spec.tls`."""
 
 
 class WarningRule(NamedTuple):
@@ -39,11 +36,6 @@ class WarningRule(NamedTuple):
     condition: Condition
     problem: str
     remedy: str
-    needs_store: bool = False
-    """Whether the warning also depends on the settings of the Store that the resource belongs to.
-
-    The Kubernetes admission policy omits such a warning, because it sees only the resource that is being applied.
-    """
 
     @property
     def violation(self) -> Violation:
@@ -79,26 +71,6 @@ def _empty_start(kind: str) -> WarningRule:
         AllOf(Equals(field, True), Not(Has("restoreFrom.backup"))),
         f"is true, so a mistyped location starts the {kind} without its data",
         f"remove it once the first backup exists, or {how_to_ignore(field)}",
-    )
-
-
-def _silent_limit(kind: str, unchosen: Condition, alternative: str) -> WarningRule:
-    return WarningRule(
-        kind,
-        "overflow",
-        AllOf(AnyOf(Has("maxLength"), Has("maxLengthBytes")), Not(Has("deadLetter")), unchosen),
-        "is not set, so a full queue drops confirmed messages",
-        f"set it to RejectPublish, or {alternative} to drop the oldest",
-    )
-
-
-def _deleting_limit(kind: str) -> WarningRule:
-    return WarningRule(
-        kind,
-        "deadLetter",
-        AllOf(Has("deliveryLimit"), Not(Equals("deliveryLimit", 0), Has("deadLetter"))),
-        "is not set, so a message that reaches deliveryLimit is deleted",
-        f"set it to keep such messages, or {how_to_ignore('deadLetter')}",
     )
 
 
@@ -176,19 +148,6 @@ DEFAULTS = (
     ),
     _empty_start("Store"),
     _empty_start("Outfeed"),
-    _silent_limit("StoreQueue", Unchosen("overflow", "DropHead"), "to DropHead"),
-    # Do not suggest DropHead: it could override the RejectPublish of another policy, or of a quorum queue.
-    _silent_limit("StorePolicy", Not(Has("overflow")), how_to_ignore("overflow")),
-    _deleting_limit("StoreQueue"),
-    _deleting_limit("StorePolicy"),
-    WarningRule(
-        "StoreQueue",
-        "alwaysPersistent",
-        AllOf(Equals("durable", True), Unchosen("alwaysPersistent", False)),
-        "is not set, so a restart loses AMQP messages without delivery mode 2, which is what pika sends",
-        "set it to true, or to false to let publishers decide",
-        needs_store=True,
-    ),
     WarningRule(
         "Compaction",
         "archive.format",

@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
@@ -16,20 +15,13 @@ from forebay.api.v1alpha1 import (
     ConduitNode,
     Outfeed,
     Peerfeed,
-    PolicyTarget,
     Resource,
     SecretReference,
     Service,
     Spill,
-    Store,
-    StorePolicy,
-    StoreQueue,
     TargetKind,
 )
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, WarningRule, warnings_of
-from forebay.runtime.errors import FieldError
-from forebay.store.policies.matching import Policy, PolicyMatcher
-from forebay.util.qualified_names import split
 from forebay.util.spill_usage import FILLING_PERCENT, VOLUME_FACTOR
 
 MAX_SHOWN = 10
@@ -49,7 +41,7 @@ def unchosen_defaults(manifests: Manifests) -> list[Risk]:
     """Return warnings about manifest fields that were left at a risky default, in resource order.
 
     The warnings also cover problems in lists of device keys, and Compaction thresholds that are too large. It is not an
-    error if a resource's parent, such as a queue's Store, is absent from the manifests.
+    error if a resource's parent, such as a Peerfeed's Outfeed, is absent from the manifests.
     """
     checker = _Checker(manifests)
     return [Risk(resource, violation) for resource in manifests.resources for violation in checker.check(resource)]
@@ -87,22 +79,10 @@ class _Checker:
 
     def __init__(self, manifests: Manifests) -> None:
         self._secrets = manifests.secrets
-        self._stores = {store.identity[1:]: store for store in manifests.of(Store)}
         self._spills = {spill.identity[1:]: spill for spill in manifests.of(Spill)}
         self._peers: defaultdict[tuple[str, str], list[Peerfeed]] = defaultdict(list)
         for peer in manifests.of(Peerfeed):
             self._peers[peer.metadata.namespace, peer.spec.outfeed_ref.name].append(peer)
-        policies: defaultdict[tuple[str, str, str], list[Policy]] = defaultdict(list)
-        for policy in manifests.of(StorePolicy):
-            with suppress(FieldError):  # The Store does not apply it either.
-                policies[*_store_of(policy), policy.spec.virtual_host].append(Policy.of(policy))
-        self._matchers = {host: PolicyMatcher(found) for host, found in policies.items()}
-
-    def _policies_of(self, queue: StoreQueue) -> list[Policy]:
-        host, name = split(queue.qualified_name)
-        matcher = self._matchers.get((*_store_of(queue), host))
-        kind = PolicyTarget.QUORUM_QUEUES if queue.spec.always_persistent else PolicyTarget.CLASSIC_QUEUES
-        return matcher.find(name, kind) if matcher else []
 
     def check(self, resource: Resource) -> Iterator[Violation]:
         if isinstance(resource, Outfeed):
@@ -113,31 +93,10 @@ class _Checker:
         if isinstance(resource, Compaction) and resource.spec.target_ref.kind is TargetKind.SPILL:
             spill = self._spills.get((resource.metadata.namespace, resource.spec.target_ref.name))
             yield from _unreachable_threshold(resource, spill)
-        for violation in warnings_of(resource, DEFAULTS):
-            if not (isinstance(resource, StoreQueue) and self._is_safe(resource, violation.field)):
-                yield violation
+        yield from warnings_of(resource, DEFAULTS)
 
     def _secret(self, namespace: str, reference: SecretReference) -> str | None:
         return self._secrets.get(f"{namespace}/{reference.name}", {}).get(reference.key)
-
-    def _is_safe(self, queue: StoreQueue, field: str) -> bool:
-        """Return whether a risky default in a queue's `field` is harmless, so that it needs no warning.
-
-        For example, a missing dead-letter setting is harmless if a policy that matches the queue supplies one.
-        """
-        if field == "spec.overflow":
-            return any(policy.spec.overflow or policy.spec.dead_letter for policy in self._policies_of(queue))
-        if field == "spec.deadLetter":
-            return any(policy.spec.dead_letter for policy in self._policies_of(queue))
-        if field == "spec.alwaysPersistent" and (store := self._stores.get(_store_of(queue))):
-            # Only AMQP clients publish transient messages by default.
-            return not (store.spec.listeners.amqp or store.spec.listeners.amqps)
-        return False
-
-
-def _store_of(resource: StoreQueue | StorePolicy) -> tuple[str, str]:
-    reference = resource.spec.store_ref
-    return reference.namespace or resource.metadata.namespace, reference.name
 
 
 def _small_volume(spill: Spill) -> Iterator[WarningRule]:

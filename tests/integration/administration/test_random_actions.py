@@ -22,7 +22,7 @@ ACTIONS = int(os.environ.get("ADMIN_ACTIONS", 20 * SCALE))
 AUDIT_EVERY = 20
 SOURCES = ("orders", "ordres", "bills", "expiring", "capped")
 NAMES = (*SOURCES, "dead")
-LIMITS = {"expiring": {"ttl": "1s"}, "capped": {"maxLength": 20}}
+LIMITS = {"expiring": {"ttl": "1s"}, "capped": {"maxLength": 20, "overflow": "DropHead"}}
 # Counters do not survive SIGKILL, so limits account for their messages by dead-lettering them. Every queue needs the
 # address, because a message keeps its expiry time when its data is reattached.
 QUEUE_FIELDS = {name: {"deadLetter": {"address": "dead"}, **LIMITS.get(name, {})} for name in SOURCES}

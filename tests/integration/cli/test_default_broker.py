@@ -127,22 +127,21 @@ async def test_up_apply_and_sighup_warn_about_an_unchosen_default(tmp_path):
         listeners = {name: {"port": port} for name, port in ports.items()}
         head = {"apiVersion": "forebay.dev/v1alpha1", "metadata": {"name": "main"}}
         store = head | {"kind": "Store", "spec": {"listeners": listeners, **spec}}
-        queue = head | {"kind": "StoreQueue", "spec": {"storeRef": {"name": "main"}, "maxLength": 5}}
-        file.write_text(f"{json.dumps(store)}\n---\n{json.dumps(queue)}")
+        file.write_text(json.dumps(store))
 
-    ports = {"grpc": free_port(), "health": free_port()}
+    ports = {"grpc": free_port(), "health": free_port(), "mqtt": free_port()}
     file = tmp_path / "store.yaml"
     options = "-f", file, "--data", tmp_path / "data"
-    warning = "Warning: StoreQueue/main: spec.overflow: is not set"
+    warning = "Warning: Store/main: spec.mqtt.backlogOverflow: is not set"
     write()
     async with started("up", *options, "--no-console") as up:
         await eventually(lambda: warning in up.process.log.read_text(), within=180)
         applied = await forebay("apply", *options)
         assert (applied.status, applied.err.count(warning)) == (0, 1)
-        write(mirrors=2)
+        write(mirrors=1)
         up.process.send(signal.SIGHUP)
         await eventually(lambda: "Store/main: spec.minInSyncReplicas: is not set" in up.process.log.read_text())
-    assert up.process.log.read_text().count("spec.overflow") == 1
+    assert up.process.log.read_text().count("spec.mqtt.backlogOverflow") == 1
 
 
 async def test_sighup_does_not_apply_the_defaults_again(tmp_path):

@@ -35,7 +35,7 @@ async def replay(server, queue, target=None, **options):
 
 @pytest.mark.parametrize("mover", ["shovel", "dead letter", "replay"])
 async def test_transient_message_of_a_quorum_queue_stays_durable(deployment, mover):
-    server = await deployment.store("source", {"out": {}})
+    server = await deployment.store("source", {"out": {"alwaysPersistent": False}})
     target = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "out"}
     async with server.client() as store:
         await store.declare_queue("in", arguments=QUORUM | target)

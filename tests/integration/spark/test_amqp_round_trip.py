@@ -23,6 +23,8 @@ def connect(store):
 
 
 def test_a_transient_message_is_archived_after_a_restart(store, table):
+    store.server.queue(table.queue, alwaysPersistent=False)
+    store.run(store.server.applied())
     table.archive()
     with connect(store) as connection:
         channel = connection.channel()

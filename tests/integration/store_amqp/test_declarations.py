@@ -255,7 +255,8 @@ async def test_quorum_queue_keeps_transient_messages_whoever_defines_it(server, 
     channel.queue_declare("taken-over", **quorum)
     server.queue("configured", alwaysPersistent=True)
     for name in ("taken-over", "redeclared", "classic"):
-        server.queue(name)
+        server.queue(name, alwaysPersistent=False)
+    server.queue("default")
     await server.applied()
     channel.queue_declare("redeclared", **quorum)
     for _ in range(2):
@@ -264,4 +265,4 @@ async def test_quorum_queue_keeps_transient_messages_whoever_defines_it(server, 
             channel.basic_publish("", name, b"no delivery mode")
         await crash(server)
     kept = {name: each.ready for name, each in (await queues(server)).items()}
-    assert kept == {"taken-over": 2, "configured": 2, "redeclared": 2, "classic": 0}
+    assert kept == {"taken-over": 2, "configured": 2, "redeclared": 2, "classic": 0, "default": 2}

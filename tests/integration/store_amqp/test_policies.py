@@ -26,7 +26,7 @@ async def test_policy_applies_to_present_and_future_queues_until_it_is_removed(s
     channel = connect(server)
     channel.queue_declare("jobs.old", durable=True)
     server.queue("jobs.resource")
-    server.policy("short", "^jobs", maxLength=2)
+    server.policy("short", "^jobs", maxLength=2, overflow="DropHead")
     await server.apply()
     channel.queue_declare("jobs.new", exclusive=True)
     names = ["jobs.old", "jobs.resource", "jobs.new"]
@@ -35,7 +35,7 @@ async def test_policy_applies_to_present_and_future_queues_until_it_is_removed(s
     assert [depth(channel, name) for name in names] == [2, 2, 2]
     async with server.client() as client:
         for name in names:
-            (setting,) = (await client.queue(name)).status.settings
+            setting, _ = (await client.queue(name)).status.settings
             assert (setting.name, setting.value, setting.source) == ("maxLength", "2", "policy short")
     server.policies.clear()
     await server.apply()
@@ -78,7 +78,7 @@ async def test_new_policy_deletes_unused_queues_and_reroutes_exchanges(server, c
 
 
 async def test_invalid_policy_keeps_its_last_valid_settings_across_a_restart(server, connect):
-    server.policy("none", "", maxLength=0)
+    server.policy("none", "", maxLength=0, overflow="DropHead")
     await server.apply()
     server.policy("none", r"\pL{100}", maxLength=5)
     assert "too complex" in str(await server.apply())

@@ -11,7 +11,7 @@ from support.store.pods import StorePods
 async def running(directory, **options):
     pods = StorePods(directory)
     pods.queue("orders")
-    pods.queue("ranked", maxPriority=3)
+    pods.queue("ranked", maxPriority=3, alwaysPersistent=False)
     try:
         await pods.start(**options)
         await pods.wait_in_sync()

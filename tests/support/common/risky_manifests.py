@@ -45,6 +45,11 @@ def backup(**spec):
     return manifest("ScheduledBackup", targetRef={"kind": "Store", **MAIN}, schedule="0 3 * * *", **BUCKET, **spec)
 
 
+def mqtt_store(name="main", **spec):
+    """Return a Store that is warned about `mqtt.backlogOverflow`, whose default Kubernetes fills in."""
+    return manifest("Store", name, listeners={"mqtt": {}}, **spec)
+
+
 def anonymous(**spec):
     mqtt = {"anonymousUser": "guest", "backlogOverflow": "TrimOffline"}
     return manifest("Store", listeners={"mqtt": {}}, mqtt=mqtt, **spec)
@@ -56,8 +61,6 @@ def risks(values):
     return cluster_risks(Manifests(tuple(each.resource for each in parsed)))
 
 
-STORE = manifest("Store")
-AMQP_STORE = manifest("Store", listeners={"amqp": {}})
 LIMITED = {"backlog": {"maxArticleBytes": "1GB"}}
 RANGES = {"loadBalancerSourceRanges": ["192.0.2.0/24"]}
 KEYS = {"keys": [{"id": 1, "keyFrom": {"secretRef": MAIN | {"key": "key"}}}]}
@@ -73,23 +76,7 @@ CASES = [
     ([manifest("Store", mirrors=1, minInSyncReplicas=1)], []),
     ([manifest("Store", restoreFrom=BUCKET | {"allowEmpty": True})], ["restoreFrom.allowEmpty"]),
     ([manifest("Store", restoreFrom=BUCKET)], []),
-    ([STORE, queue(maxLength=0)], ["overflow"]),
-    ([STORE, queue(maxLength=5, overflow="DropHead")], []),
-    ([STORE, queue(maxLength=5, deadLetter={"address": "failed"})], []),
-    ([STORE, queue(maxLength=5), policy(overflow="RejectPublish")], []),
-    ([STORE, queue(maxLength=5), policy(deadLetter={"address": "failed"})], []),
-    ([STORE, queue(maxLength=5), policy(overflow="RejectPublish", exclude="^jobs$")], ["overflow"]),
-    ([policy(maxLengthBytes="1GB")], ["overflow"]),
-    ([policy(maxLengthBytes="1GB", overflow="RejectPublish")], []),
-    ([STORE, queue(deliveryLimit=3)], ["deadLetter"]),
-    ([STORE, queue(deliveryLimit=3, deadLetter={"address": "failed"})], []),
-    ([STORE, queue(deliveryLimit=3), policy(deadLetter={"address": "failed"})], []),
-    ([policy(deliveryLimit=3)], ["deadLetter"]),
-    ([policy(deliveryLimit=0)], []),
-    ([AMQP_STORE, queue()], ["alwaysPersistent"]),
-    ([queue()], ["alwaysPersistent"]),
-    ([AMQP_STORE, queue(alwaysPersistent=False)], []),
-    ([AMQP_STORE, queue(durable=False)], []),
+    ([queue(maxLength=5, deliveryLimit=3), policy(maxLength=5, deliveryLimit=3)], []),
     (outfeed(LIMITED, {}), ["storage.whenFull"]),
     (outfeed({}), ["storage.whenFull"]),
     (outfeed({}, {}, defaults=LIMITED), []),

@@ -9,7 +9,7 @@ from forebay.api.manifests import read_object
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS
 from forebay.hosting.defaults import cluster_risks
 from support.common.eventually import eventually
-from support.common.risky_manifests import CASES, queue
+from support.common.risky_manifests import CASES, mqtt_store
 from support.kube.helm_chart import render
 
 MANIFESTS = [manifest for manifests, _ in CASES for manifest in manifests]
@@ -20,7 +20,7 @@ async def policy_installed(apiserver, server):
     bodies = [each for each in render({"applyWarnings": True}) if each["kind"].startswith("ValidatingAdmission")]
     apiserver.admin.apply(*bodies)
     try:
-        await eventually(lambda: server.dry_run(queue(maxLength=5), server_side=True)[1], within=120, every=0.2)
+        await eventually(lambda: server.dry_run(mqtt_store(), server_side=True)[1], within=120, every=0.2)
         yield
     finally:
         apiserver.admin.kubectl("delete", *(f"{each['kind']}/{each['metadata']['name']}" for each in bodies))
@@ -31,9 +31,9 @@ def annotated(manifest, annotations):
 
 
 def validated(manifest):
-    """Return the warnings of `forebay validate`, except the one that depends on the Store's listeners."""
+    """Return the warnings of `forebay validate`."""
     risks = cluster_risks(Manifests((read_object(manifest, lenient=True).resource,)))
-    return sorted(str(each) for each in risks if each.violation.field != "spec.alwaysPersistent")
+    return sorted(map(str, risks))
 
 
 async def check_policy(apiserver, server):
@@ -48,7 +48,7 @@ async def check_policy(apiserver, server):
             stored, warnings = server.dry_run(manifest)
             assert warnings == [each for each in validated(stored) if "has its default" not in each], manifest
             seen += expected
-        silenced = annotated(queue(maxLength=5), {IGNORE_WARNINGS: "spec.ttl, spec.overflow"})
+        silenced = annotated(mqtt_store(), {IGNORE_WARNINGS: "spec.tls, spec.mqtt.backlogOverflow"})
         assert server.dry_run(silenced, server_side=True)[1] == []
-    for rule in (each for each in (*DEFAULTS, *EXPOSURES) if not each.needs_store):
+    for rule in (*DEFAULTS, *EXPOSURES):
         assert any(each.startswith(rule.kind) and each.endswith(str(rule.violation)) for each in seen), rule.violation

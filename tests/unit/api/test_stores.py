@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from forebay.api.manifests import read_object, read_objects
-from forebay.api.v1alpha1 import FsyncMode, IndexStorage, Overflow
+from forebay.api.v1alpha1 import FsyncMode, IndexStorage
 from unit.api.samples import STORE, STORE_QUEUE, changed
 
 MEBIBYTE = 1024**2
@@ -59,7 +59,7 @@ def test_store_and_outfeed_default_ports_do_not_collide():
 
 def test_a_queue_by_default_is_durable_and_without_limits():
     spec = spec_of(STORE_QUEUE)
-    assert (spec.durable, spec.bindings, spec.overflow) == (True, (), Overflow.DROP_HEAD)
+    assert (spec.durable, spec.bindings, spec.overflow) == (True, (), None)
     assert (spec.ttl, spec.expires, spec.max_length, spec.max_length_bytes, spec.delivery_limit) == (None,) * 5
     assert (spec.count_unacknowledged, spec.single_active_consumer) == (False, False)
     assert (spec.max_priority, spec.dead_letter, spec.implementation) == (0, None, "variable")

@@ -16,7 +16,7 @@ from forebay.hosting.host_options import HostOptions
 from support.common.environment import CHECKOUT
 from support.common.risky_manifests import (
     CASES,
-    queue,
+    mqtt_store,
     risks,
 )
 
@@ -35,18 +35,18 @@ def test_only_a_default_that_applies_and_was_not_chosen_is_reported(values, fiel
 
 
 def test_annotation_silences_only_the_fields_that_it_lists():
-    value = queue(maxLength=5)
-    value["metadata"]["annotations"] = {IGNORE_WARNINGS: "spec.ttl, spec.overflow"}
-    assert [risk.violation.field for risk in risks([value])] == ["spec.alwaysPersistent"]
+    value = mqtt_store(mirrors=1)
+    value["metadata"]["annotations"] = {IGNORE_WARNINGS: "spec.tls, spec.mqtt.backlogOverflow"}
+    assert [risk.violation.field for risk in risks([value])] == ["spec.minInSyncReplicas"]
 
 
 @pytest.mark.parametrize(
     ("applied", "fields"),
-    [("", ["spec.overflow"]), ('{"spec":{"overflow":"DropHead"}}', [])],
+    [("", ["spec.mqtt.backlogOverflow"]), ('{"spec":{"mqtt":{"backlogOverflow":"BlockPublishers"}}}', [])],
     ids=["default", "stated"],
 )
 def test_default_that_the_api_server_has_filled_in_is_not_a_choice(applied, fields):
-    value = queue(maxLength=5, overflow="DropHead", alwaysPersistent=True)
+    value = mqtt_store(mqtt={"backlogOverflow": "BlockPublishers"})
     value["metadata"] |= {"generation": 1, "annotations": {LAST_APPLIED: applied}}
     assert [risk.violation.field for risk in risks([value])] == fields
 
@@ -54,23 +54,23 @@ def test_default_that_the_api_server_has_filled_in_is_not_a_choice(applied, fiel
 @pytest.mark.parametrize(
     ("operation", "owned", "problems"),
     [
-        ("Apply", "f:overflow", []),
-        ("Apply", "f:maxLength", ["is not set"]),
-        ("Update", "f:overflow", ["has its default"]),
+        ("Apply", "f:backlogOverflow", []),
+        ("Apply", "f:publishPresence", ["is not set"]),
+        ("Update", "f:backlogOverflow", ["has its default"]),
     ],
     ids=["stated", "default", "no record"],
 )
 def test_server_side_apply_records_a_stated_default(operation, owned, problems):
-    value = queue(maxLength=5, overflow="DropHead", alwaysPersistent=True)
-    entry = {"operation": operation, "fieldsV1": {"f:spec": {owned: {}}}}
+    value = mqtt_store(mqtt={"backlogOverflow": "BlockPublishers"})
+    entry = {"operation": operation, "fieldsV1": {"f:spec": {"f:mqtt": {owned: {}}}}}
     value["metadata"] |= {"generation": 1, "managedFields": [entry]}
     found = risks([with_server_side_record(value)])
-    assert [str(risk.violation).removeprefix("spec.overflow: ").partition(",")[0] for risk in found] == problems
+    assert [str(risk.violation).partition(": ")[2].partition(",")[0] for risk in found] == problems
 
 
 def test_summary_counts_the_warnings_that_it_omits():
-    lines = summarize(risks([queue(f"jobs-{number}") for number in range(MAX_SHOWN + 2)]))
-    assert lines[0].startswith("StoreQueue/jobs-0: spec.alwaysPersistent: is not set")
+    lines = summarize(risks([mqtt_store(f"main-{number}") for number in range(MAX_SHOWN + 2)]))
+    assert lines[0].startswith("Store/main-0: spec.mqtt.backlogOverflow: is not set")
     assert lines[MAX_SHOWN:] == ["2 more; `forebay validate` lists them all"]
 
 
@@ -117,14 +117,3 @@ def test_import_from_rabbitmq_causes_no_warning(tmp_path, version, protect):
 def test_other_imports_cause_no_warning(tmp_path, name, text):
     (tmp_path / name).write_text(text)
     assert warnings_in(imported(tmp_path / "manifests", [tmp_path / name])) == []
-
-
-def test_imported_limit_does_not_override_the_overflow_of_other_policies(tmp_path):
-    export = tmp_path / "definitions.json"
-    export.write_text(
-        '{"rabbit_version": "4.2.0", "queues": [], "operator_policies": '
-        '[{"name": "cap", "vhost": "/", "pattern": ".", "apply-to": "queues", "definition": {"max-length": 5}}]}'
-    )
-    texts = imported(tmp_path / "manifests", [export])
-    assert "overflow" not in yaml.safe_load((tmp_path / "manifests/policies.yaml").read_text())["spec"]
-    assert warnings_in(texts) == []

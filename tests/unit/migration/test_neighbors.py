@@ -52,9 +52,9 @@ class Directory:
         return read_files([self.path]).of(Store)[0].spec
 
     def settings(self, queue):
-        """Return the delivery limit, acknowledgement timeout and length limit that a Store gives a quorum queue."""
+        """Return the delivery limit, acknowledgement timeout and length limit of a declared quorum queue."""
         policies = PolicySet(map(Policy.of, read_files([self.path]).of(StorePolicy)), self.store)
-        spec = policies.apply(QueueSpec(queue, "uid", stated={"always_persistent": True}))
+        spec = policies.apply(QueueSpec(queue, "uid", declared=True, stated={"always_persistent": True}))
         return spec.delivery_limit, spec.ack_timeout_ms, spec.max_length
 
 

@@ -16,6 +16,8 @@ from forebay.util.qualified_names import qualify
 
 STORE = ("Store", "default", "main")
 QUORUM = {"x-queue-type": "quorum"}
+LIMIT, OPERATOR = {"maxLength": 5}, {"operator": True}
+DROP, REJECT = {"overflow": "DropHead"}, {"overflow": "RejectPublish"}
 
 
 def policy(name="p", pattern="", **spec):
@@ -28,6 +30,10 @@ def declaration(arguments=None, name="jobs"):
 
 def declared(arguments=None, name="jobs"):
     return declared_spec(declaration(arguments, name), "id")
+
+
+def resource(**spec):
+    return queue_spec(read_child(STORE, "StoreQueue", "jobs", spec))
 
 
 def described(policies, queue):
@@ -104,10 +110,68 @@ def test_defaults_of_a_virtual_host_apply_only_there_and_precede_those_of_the_st
 
 
 def test_storequeue_gets_a_policy_and_can_be_declared_with_its_own_values():
-    resource = read_child(STORE, "StoreQueue", "jobs", {"maxLength": 9, "overflow": "DropHead"})
-    applied = PolicySet([policy(maxLength=5, overflow="RejectPublish", expires="1s")]).apply(queue_spec(resource))
+    queue = resource(maxLength=9, overflow="DropHead")
+    applied = PolicySet([policy(maxLength=5, overflow="RejectPublish", expires="1s")]).apply(queue)
     assert (applied.max_length, applied.overflow, applied.expires_ms) == (5, "reject-publish", 1000)
     check_fits_resource(declaration({"x-max-length": 9}), applied)
+
+
+@pytest.mark.parametrize(
+    ("queue", "specs", "overflow"),
+    [
+        (resource(maxLength=5), [], "reject-publish"),
+        (resource(maxLength=5), [{"ttl": "1s"}], "reject-publish"),
+        (resource(), [LIMIT], "reject-publish"),
+        (declared(), [LIMIT], "reject-publish"),
+        (declared(QUORUM), [LIMIT | OPERATOR], "reject-publish"),
+        (declared({"x-max-length": 9}), [], "drop-head"),
+        (declared({"x-max-length-bytes": 9}), [LIMIT], "drop-head"),
+        (declared({"x-max-length": 9}), [REJECT], "reject-publish"),
+        (declared(QUORUM | {"x-overflow": "drop-head"}), [LIMIT], "drop-head"),
+        (resource(maxLength=5, **DROP), [], "drop-head"),
+        (resource(**DROP), [LIMIT], "drop-head"),
+        (resource(maxLength=5), [DROP], "drop-head"),
+        (declared(), [LIMIT | DROP, LIMIT | OPERATOR], "drop-head"),
+        (resource(**DROP), [REJECT], "reject-publish"),
+        (resource(**REJECT), [DROP | OPERATOR], "reject-publish"),
+        (declared(), [REJECT, DROP | OPERATOR], "reject-publish"),
+        (declared(QUORUM | {"x-overflow": "reject-publish"}), [LIMIT | DROP], "reject-publish"),
+    ],
+)
+def test_full_queue_drops_only_if_that_is_asked_for_and_nothing_refuses(queue, specs, overflow):
+    applied = PolicySet(policy(f"p{number}", **spec) for number, spec in enumerate(specs)).apply(queue)
+    assert applied.overflow == overflow
+    if queue.max_length:
+        assert PolicySet().apply(applied) == queue
+
+
+@pytest.mark.parametrize(
+    ("spec", "stores_all", "kind"),
+    [
+        ({}, True, "ClassicQueues"),
+        ({"alwaysPersistent": True}, True, "QuorumQueues"),
+        ({"alwaysPersistent": False}, False, "ClassicQueues"),
+        ({"durable": False}, False, "ClassicQueues"),
+    ],
+)
+def test_durable_storequeue_stores_every_message_without_becoming_a_quorum_queue(spec, stores_all, kind):
+    policies = PolicySet(policy(target.lower(), applyTo=target) for target in ("ClassicQueues", "QuorumQueues"))
+    applied = policies.apply(resource(**spec))
+    assert (applied.always_persistent, applied.policy, applied.is_quorum) == (
+        stores_all,
+        kind.lower(),
+        kind == "QuorumQueues",
+    )
+
+
+def test_default_delivery_limit_spares_storequeues():
+    store = StoreSpec.model_validate({"queueDefaults": {"quorumDeliveryLimit": 21, "ackTimeout": "1s"}})
+    applied = PolicySet([], store).apply(resource(alwaysPersistent=True))
+    assert (applied.delivery_limit, applied.ack_timeout_ms) == (0, 1000)
+
+
+def test_storequeue_without_overflow_accepts_a_declaration_with_rabbitmqs_default():
+    check_fits_resource(declaration({"x-max-length": 9, "x-overflow": "drop-head"}), resource(maxLength=9))
 
 
 @pytest.mark.parametrize(("name", "applies"), [("amq.gen-a", True), ("amq.share.a/b", False)])

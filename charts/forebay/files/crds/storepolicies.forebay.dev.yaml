@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d8f843045118b18a5170ef8f1708570cac136f87f883eade0f7022f467c855cf
+    forebay.dev/checksum: sha256:0ce59dc41315ddee51777390f49d7d4241a224bfa5bd38c3f65c5cd679723915
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -123,8 +123,8 @@ spec:
                 - rule: '''''.find(self) == '''''
                   message: expected a regular expression in RE2 syntax (no lookaround or backreferences), e.g. .* or ^orders
               applyTo:
-                description: Kinds of objects to which the policy applies, such as queues or exchanges. A StoreQueue with
-                  `alwaysPersistent` counts as a quorum queue.
+                description: 'Kinds of objects to which the policy applies, such as queues or exchanges. A StoreQueue counts
+                  as a quorum queue only if it states `alwaysPersistent: true`.'
                 type: string
                 enum:
                 - All
@@ -186,7 +186,9 @@ spec:
                     ''''))].all(size, !size.isLessThan(quantity(''0'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                   message: expected 0B to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
               overflow:
-                description: Action when a queue is full, as in a StoreQueue.
+                description: Action when a queue is full, as in a StoreQueue. `DropHead` applies only if neither the queue
+                  nor its other policy refuses. If nothing sets the action, it is `RejectPublish`, or `DropHead` for a queue
+                  that a client has declared with a length limit.
                 type: string
                 enum:
                 - DropHead

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:48ca1f2b849c884127fd2fa46a52e7c91665426e886c3af930fef5602aa92c43
+    forebay.dev/checksum: sha256:4c504621842066223f6f569a228675f7a7551df34e5c785d88389d9fa76f5757
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -114,15 +114,15 @@ spec:
                   message: expected a name without ':', e.g. / or billing
                 default: /
               durable:
-                description: Whether messages survive a restart. A message that is published as transient survives only with
-                  `alwaysPersistent`.
+                description: Whether messages survive a restart.
                 type: boolean
                 default: true
               alwaysPersistent:
                 description: 'Whether every message is stored durably, whatever its delivery mode, as in a quorum queue of
-                  RabbitMQ. The queue also behaves this way once a client has declared it with `x-queue-type: quorum`.'
+                  RabbitMQ. Default: the value of `durable`. With `false`, a restart loses transient messages, unless a client
+                  has declared the queue with `x-queue-type: quorum`. Only an explicit `true` makes the queue a quorum queue
+                  for policies.'
                 type: boolean
-                default: false
               bindings:
                 description: Routing key patterns whose messages the queue receives, e.g. `orders.#`. Each is a binding to
                   the exchange `amq.topic` of the queue's virtual host. `*` matches one word and `#` any number of words.
@@ -220,15 +220,15 @@ spec:
                     ''''))].all(size, !size.isLessThan(quantity(''0'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                   message: expected 0B to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
               overflow:
-                description: Action when the queue is full. `DropHead` drops the oldest message of the lowest priority, and
-                  dead-letters it if `deadLetter` is set. `RejectPublish` refuses the new message. `RejectPublishDeadLetter`
-                  refuses and dead-letters it.
+                description: 'Action when the queue is full. Default: a policy''s value, or else `RejectPublish`. `RejectPublish`
+                  refuses the new message. `RejectPublishDeadLetter` refuses and dead-letters it. `DropHead` drops the oldest
+                  message of the lowest priority, and dead-letters it if `deadLetter` is set. A policy that refuses overrides
+                  `DropHead`.'
                 type: string
                 enum:
                 - DropHead
                 - RejectPublish
                 - RejectPublishDeadLetter
-                default: DropHead
               countUnacknowledged:
                 description: Whether unacknowledged messages count towards the length limits, in addition to ready ones.
                 type: boolean
@@ -241,7 +241,7 @@ spec:
                 default: 0
               deadLetter:
                 description: Destination of messages that expire, are rejected, overflow or exceed `deliveryLimit`. If omitted,
-                  they are discarded.
+                  messages that exceed `deliveryLimit` move to `amq.set-aside.kept`, and the others are discarded.
                 type: object
                 properties:
                   address:
@@ -382,11 +382,11 @@ spec:
             required:
             - storeRef
             x-kubernetes-validations:
-            - rule: '!self.alwaysPersistent || self.durable'
+            - rule: '!has(self.alwaysPersistent) || !self.alwaysPersistent || self.durable'
               message: cannot be true while durable is false; change one of them
               reason: FieldValueForbidden
               fieldPath: .alwaysPersistent
-            - rule: '!(self.overflow in ["RejectPublishDeadLetter"]) || has(self.deadLetter)'
+            - rule: '!(has(self.overflow) && self.overflow in ["RejectPublishDeadLetter"]) || has(self.deadLetter)'
               message: is required when overflow is RejectPublishDeadLetter; set it or change overflow
               reason: FieldValueRequired
               fieldPath: .deadLetter

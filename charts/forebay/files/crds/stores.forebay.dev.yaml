@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8e0b7fd700858c8602a319e1e26b4e1316c179d9e2b8e5f67309485e1e2ccda8
+    forebay.dev/checksum: sha256:afed5eadb7c23c4587a67693670b7e862ba6c95742df8002d12ac2bc4e99e904
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1962,7 +1962,8 @@ spec:
                               + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 315360000000
                             message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
                         quorumDeliveryLimit:
-                          description: Maximum number of deliveries of a message in a quorum queue. No limit if omitted.
+                          description: Maximum number of deliveries of a message in a quorum queue that a client has declared.
+                            No limit if omitted.
                           type: integer
                           minimum: 1
                           maximum: 65535
@@ -1995,7 +1996,8 @@ spec:
                         + '0s').getMilliseconds()) <= 315360000000
                       message: expected 1ms to 3650d, as a number with a unit, e.g. 500ms, 5m or 10d
                   quorumDeliveryLimit:
-                    description: Maximum number of deliveries of a message in a quorum queue. No limit if omitted.
+                    description: Maximum number of deliveries of a message in a quorum queue that a client has declared. No
+                      limit if omitted.
                     type: integer
                     minimum: 1
                     maximum: 65535

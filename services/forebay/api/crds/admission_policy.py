@@ -13,7 +13,7 @@ def admission_policy() -> dict[str, Any]:
 
     The policy only warns. It never rejects a resource, even if one of its expressions cannot be evaluated.
     """
-    rules = [rule for rule in (*DEFAULTS, *EXPOSURES) if not rule.needs_store]
+    rules = (*DEFAULTS, *EXPOSURES)
     resources = {
         "apiGroups": [GROUP],
         "apiVersions": [VERSION],

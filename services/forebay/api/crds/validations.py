@@ -232,7 +232,7 @@ def _(rule: MatchesUnless, model: type[Model]) -> Iterator[Validation]:
 
 @rule_validations.register
 def _(rule: RequiresFlag, model: type[Model]) -> Iterator[Validation]:
-    yield _validation(f"!self.{rule.field} || self.{rule.other}", rule.problem, FORBIDDEN)
+    yield _validation(f"!has(self.{rule.field}) || !self.{rule.field} || self.{rule.other}", rule.problem, FORBIDDEN)
 
 
 @rule_validations.register
@@ -244,6 +244,8 @@ def _(rule: RequiresDefault, model: type[Model]) -> Iterator[Validation]:
 @rule_validations.register
 def _(rule: RequiredWhen, model: type[Model]) -> Iterator[Validation]:
     needed = f"self.{rule.other} in {cel.literals(rule.values)}"
+    if any(name == rule.other and field.default is None for name, field in named_fields(model)):
+        needed = f"{cel.has_field(rule.other)} && {needed}"
     yield _validation(f"!({needed}) || {cel.has_field(rule.field)}", rule.problem, REQUIRED)
 
 

@@ -76,7 +76,7 @@ class StorePolicySpec(Model):
     apply_to: PolicyTarget = PolicyTarget.ALL
     """Kinds of objects to which the policy applies, such as queues or exchanges.
 
-    A StoreQueue with `alwaysPersistent` counts as a quorum queue.
+    A StoreQueue counts as a quorum queue only if it states `alwaysPersistent: true`.
     """
     priority: Annotated[int, Integer(MIN_PRIORITY, 2**31 - 1, "")] = 0
     """If several policies match, only the one with the highest priority applies.
@@ -100,7 +100,11 @@ class StorePolicySpec(Model):
     max_length_bytes: Annotated[int, Size("0B", "64TiB")] | None = None
     """Maximum total size of the messages in each queue."""
     overflow: Overflow | None = None
-    """Action when a queue is full, as in a StoreQueue."""
+    """Action when a queue is full, as in a StoreQueue.
+
+    `DropHead` applies only if neither the queue nor its other policy refuses. If nothing sets the action, it is
+    `RejectPublish`, or `DropHead` for a queue that a client has declared with a length limit.
+    """
     dead_letter: DeadLetterAddress | None = None
     """Destination of messages that expire, are rejected, overflow or exceed the delivery limit."""
     dead_letter_key: ShortText | None = None

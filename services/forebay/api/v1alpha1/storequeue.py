@@ -130,14 +130,12 @@ class StoreQueueSpec(Model):
     virtual_host: VirtualHostName = DEFAULT_HOST
     """Virtual host of the queue: `/`, or one of the Store's `virtualHosts`."""
     durable: Flag = True
-    """Whether messages survive a restart.
-
-    A message that is published as transient survives only with `alwaysPersistent`.
-    """
-    always_persistent: Flag = False
+    """Whether messages survive a restart."""
+    always_persistent: Flag | None = None
     """Whether every message is stored durably, whatever its delivery mode, as in a quorum queue of RabbitMQ.
 
-    The queue also behaves this way once a client has declared it with `x-queue-type: quorum`.
+    Default: the value of `durable`. With `false`, a restart loses transient messages, unless a client has declared the
+    queue with `x-queue-type: quorum`. Only an explicit `true` makes the queue a quorum queue for policies.
     """
     bindings: Items[Binding] = ()
     """Routing key patterns whose messages the queue receives, e.g. `orders.#`.
@@ -161,11 +159,12 @@ class StoreQueueSpec(Model):
     """Maximum number of messages. No limit if omitted; 0 allows no backlog at all."""
     max_length_bytes: Annotated[int, Size("0B", "64TiB")] | None = None
     """Maximum total size of all messages. No limit if omitted."""
-    overflow: Overflow = Overflow.DROP_HEAD
-    """Action when the queue is full.
+    overflow: Overflow | None = None
+    """Action when the queue is full. Default: a policy's value, or else `RejectPublish`.
 
-    `DropHead` drops the oldest message of the lowest priority, and dead-letters it if `deadLetter` is set.
-    `RejectPublish` refuses the new message. `RejectPublishDeadLetter` refuses and dead-letters it.
+    `RejectPublish` refuses the new message. `RejectPublishDeadLetter` refuses and dead-letters it. `DropHead` drops the
+    oldest message of the lowest priority, and dead-letters it if `deadLetter` is set. A policy that refuses overrides
+    `DropHead`.
     """
     count_unacknowledged: Flag = False
     """Whether unacknowledged messages count towards the length limits, in addition to ready ones."""
@@ -174,7 +173,7 @@ class StoreQueueSpec(Model):
     dead_letter: DeadLetterAddress | None = None
     """Destination of messages that expire, are rejected, overflow or exceed `deliveryLimit`.
 
-    If omitted, they are discarded.
+    If omitted, messages that exceed `deliveryLimit` move to `amq.set-aside.kept`, and the others are discarded.
     """
     dead_letter_strategy: DeadLetterStrategy | None = None
     """What happens to a dead letter whose target is missing or full. If omitted, `AtLeastOnce`.

@@ -1,11 +1,7 @@
 """Converts RabbitMQ's exported definitions (definitions.json) to the manifests of a Store and its resources."""
 
-from forebay.api import Manifests
-from forebay.api.manifests import read_object
-from forebay.api.warning_rules import IGNORE_WARNINGS
-from forebay.hosting.defaults import unchosen_defaults
 from forebay.migration.rabbitmq.definitions import Definitions, read_definitions
-from forebay.migration.rabbitmq.policies import convert_policies
+from forebay.migration.rabbitmq.policies import QUORUM_DELIVERY_LIMIT, convert_policies
 from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject, make_manifest
 from forebay.migration.rabbitmq.topology import TopologyConverter
 from forebay.migration.rabbitmq.users import convert_users
@@ -13,11 +9,8 @@ from forebay.util.command_errors import InputError
 from forebay.util.qualified_names import DEFAULT_HOST
 
 HOST_LIMITS = {"max-connections": "maxConnections", "max-queues": "maxQueues"}
-QUORUM_DEFAULTS = {"quorumDeliveryLimit": 21, "quorumPriorities": True}
-"""The Store `queueDefaults` that reproduce RabbitMQ 4's default behavior for quorum queues.
-
-RabbitMQ allows 20 redeliveries. A Store also counts the first delivery, so its limit is 21.
-"""
+QUORUM_DEFAULTS = {"quorumDeliveryLimit": QUORUM_DELIVERY_LIMIT, "quorumPriorities": True}
+"""The Store `queueDefaults` that reproduce RabbitMQ 4's default behavior for declared quorum queues."""
 
 
 def convert_definitions(text: str, store: str, *, protect: bool = False) -> Resources:
@@ -37,7 +30,7 @@ def convert_definitions(text: str, store: str, *, protect: bool = False) -> Reso
         f"store {store}", "queueDefaults.ackTimeout", "30m by default: copy any consumer_timeout of rabbitmq.conf"
     )
     if any("quorum" in (queue.type, queue.arguments.get("x-queue-type")) for queue in definitions.queues):
-        resources.note(f"store {store}", "mirrors", "set it and minInSyncReplicas to 2 to replicate the quorum queues")
+        resources.note(f"store {store}", "mirrors", "set it to 2 to replicate the quorum queues")
     resources.manifests[Subject("store", store)] = make_manifest("Store", store, spec)
     convert_users(definitions, resources)
     convert_policies(definitions, resources)
@@ -50,21 +43,7 @@ def convert_definitions(text: str, store: str, *, protect: bool = False) -> Reso
     for section, content in (definitions.model_extra or {}).items():
         if content and isinstance(content, list | dict):
             resources.skip(f"section {section}", "the Store has no equivalent")
-    for manifest in resources.manifests.values():
-        if manifest["kind"] in ("StoreQueue", "StorePolicy"):
-            _keep_defaults(manifest)
     return resources
-
-
-def _keep_defaults(manifest: Manifest) -> None:
-    """Add an annotation that suppresses Forebay's warnings about the risky default values in a manifest.
-
-    RabbitMQ has the same defaults, so the user already relies on them. Setting the values explicitly would also avoid
-    the warnings, but would change the precedence of policies.
-    """
-    resource = read_object(manifest).resource
-    if resource and (risks := unchosen_defaults(Manifests((resource,)))):
-        manifest["metadata"]["annotations"] = {IGNORE_WARNINGS: ",".join(risk.violation.field for risk in risks)}
 
 
 def _virtual_hosts(definitions: Definitions, resources: Resources) -> list[Manifest]:

@@ -1,10 +1,15 @@
 """Converts RabbitMQ's policies and operator policies to StorePolicies."""
 
-from forebay.api.queue_settings import POLICY_SETTINGS, to_fields
-from forebay.api.v1alpha1 import PolicyTarget
+from collections import defaultdict
+from contextlib import suppress
+
+from forebay.api.queue_settings import POLICY_SETTINGS, Settings, to_fields
+from forebay.api.v1alpha1 import PolicyTarget, StorePolicy
 from forebay.migration.rabbitmq.definitions import Definitions, Policy, whole_numbers
 from forebay.migration.rabbitmq.patterns import split_lookahead
 from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject
+from forebay.runtime.errors import FieldError
+from forebay.store.policies import matching
 
 TARGETS = {
     "all": PolicyTarget.ALL,
@@ -19,6 +24,8 @@ STREAM_KEYS = ("max-age", "stream-", "initial-cluster-size")
 """Prefixes of the policy keys that apply only to streams."""
 QUORUM_KEYS = ("delivery-limit", "dead-letter-strategy", "target-group-size")
 CLASSIC_KEYS = ("ha-", "queue-mode", "queue-master-locator", "max-priority")
+QUORUM_DELIVERY_LIMIT = 21
+"""The default limit of a quorum queue in RabbitMQ 4. It allows 20 redeliveries, and a Store also counts the first."""
 
 
 def convert_policies(definitions: Definitions, resources: Resources) -> None:
@@ -40,6 +47,22 @@ def convert_policies(definitions: Definitions, resources: Resources) -> None:
                     resources.skip(part, str(error))
             for key in sorted(policy.definition.keys() - KNOWN_KEYS) if targets else ():
                 resources.note(subject, key, "dropped: a StorePolicy has no such setting")
+
+
+def with_overflow(settings: Settings) -> Settings:
+    """Add RabbitMQ's default, `drop-head`, to settings that have a length limit. A resource would refuse instead."""
+    return {"overflow": "drop-head"} | settings if "max_length" in settings or "max_bytes" in settings else settings
+
+
+def policy_matchers(resources: Resources) -> dict[str, matching.PolicyMatcher]:
+    """Return a matcher of the converted policies for each virtual host that has any."""
+    by_host = defaultdict(list)
+    for manifest in resources.manifests.values():
+        if manifest["kind"] == "StorePolicy":
+            with suppress(FieldError):  # The Store does not apply it either.
+                policy = matching.Policy.of(StorePolicy.model_validate(manifest))
+                by_host[policy.spec.virtual_host].append(policy)
+    return {host: matching.PolicyMatcher(policies) for host, policies in by_host.items()}
 
 
 def _targets(policy: Policy, *, version_4: bool) -> list[PolicyTarget]:
@@ -84,4 +107,4 @@ def _queue_fields(policy: Policy) -> Manifest:
         if setting.policy_key in definition
     }
     key = None if "dead_letter_exchange" in settings else settings.pop("dead_letter_key", None)
-    return to_fields(settings) | {"deadLetterKey": key, "deliveryLimit": settings.get("delivery_limit")}
+    return to_fields(with_overflow(settings)) | {"deadLetterKey": key, "deliveryLimit": settings.get("delivery_limit")}

@@ -4,8 +4,9 @@ These resources cannot express everything, so each function returns whether it c
 """
 
 from forebay.api.model import MAX_LIST_LENGTH
-from forebay.api.queue_settings import complete, from_arguments, to_fields
+from forebay.api.queue_settings import Settings, complete, from_arguments, to_fields
 from forebay.migration.rabbitmq.definitions import Binding, Declaration
+from forebay.migration.rabbitmq.policies import with_overflow
 from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject
 
 
@@ -27,12 +28,16 @@ def add_exchange(subject: Subject, exchange: Declaration, resources: Resources) 
     return exchange.is_permanent and _add(subject, "StoreExchange", spec, resources)
 
 
-def add_queue(subject: Subject, queue: Declaration, resources: Resources) -> bool:
+def add_queue(subject: Subject, queue: Declaration, resources: Resources, *, quorum_limit: int | None) -> bool:
     """Convert a RabbitMQ queue to a StoreQueue manifest, and add that to `resources`.
 
-    The queue must be permanent and have valid arguments. Return False if it cannot be converted.
+    The queue must be permanent and have valid arguments. Return False if it cannot be converted. The manifest
+    states RabbitMQ's defaults where a StoreQueue's differ. `quorum_limit` is a quorum queue's default delivery limit.
     """
-    spec = {"queueName": queue.name, "virtualHost": queue.vhost, **to_fields(complete(from_arguments(queue.arguments)))}
+    settings: Settings = {"always_persistent": False} | with_overflow(complete(from_arguments(queue.arguments)))
+    if settings["always_persistent"] and "x-delivery-limit" not in queue.arguments:
+        settings["delivery_limit"] = quorum_limit
+    spec = {"queueName": queue.name, "virtualHost": queue.vhost, **to_fields(settings)}
     return _add(subject, "StoreQueue", spec, resources)
 
 

@@ -9,9 +9,10 @@ from collections.abc import Iterator, Sequence
 
 from forebay.api.model import MAX_LIST_LENGTH
 from forebay.api.queue_settings import BY_ARGUMENT, from_arguments
-from forebay.api.v1alpha1 import ExchangeType
+from forebay.api.v1alpha1 import ExchangeType, PolicyTarget
 from forebay.migration.rabbitmq import protected
 from forebay.migration.rabbitmq.definitions import BUILT_IN_EXCHANGES, RESERVED, Binding, Declaration, Definitions
+from forebay.migration.rabbitmq.policies import QUORUM_DELIVERY_LIMIT, policy_matchers
 from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject
 
 TEMPORARY = (
@@ -29,13 +30,14 @@ class TopologyConverter:
 
     By default, they become entries of StoreImports, which a Store declares once and clients can then change or delete.
     With `protect`, each queue and exchange becomes a StoreQueue or StoreExchange resource instead, if that resource can
-    express its settings.
+    express its settings. The policies must be converted first.
     """
 
     def __init__(self, definitions: Definitions, resources: Resources, *, protect: bool) -> None:
         self._definitions = definitions
         self._resources = resources
         self._protect = protect
+        self._matchers = policy_matchers(resources) if protect else {}
         self._imported: set[Subject] = set()
         self._entries: dict[tuple[str, str], list[Manifest]] = defaultdict(list)
         """The queues, exchanges and bindings to write into StoreImport manifests, by kind and virtual host."""
@@ -107,7 +109,9 @@ class TopologyConverter:
             return
         for name in sorted(queue.arguments.keys() - BY_ARGUMENT.keys()):
             self._resources.note(subject, name, "has no effect in the Store")
-        if self._protect and protected.add_queue(subject, queue, self._resources):
+        if self._protect and protected.add_queue(
+            subject, queue, self._resources, quorum_limit=self._quorum_limit(queue)
+        ):
             self._imported.add(subject)
             if queue.arguments.get("x-queue-type") == "quorum" and self._definitions.is_version_4:
                 self._resources.note(
@@ -115,6 +119,13 @@ class TopologyConverter:
                 )
         else:
             self._add(subject, _entry(queue))
+
+    def _quorum_limit(self, queue: Declaration) -> int | None:
+        """Return RabbitMQ's default delivery limit for a quorum queue, or None if it has none or a policy sets one."""
+        matcher = self._matchers.get(queue.vhost)
+        policies = matcher.find(queue.name, PolicyTarget.QUORUM_QUEUES) if matcher else []
+        has_policy_limit = any(policy.spec.delivery_limit is not None for policy in policies)
+        return QUORUM_DELIVERY_LIMIT if self._definitions.is_version_4 and not has_policy_limit else None
 
     def _add_binding(self, binding: Binding) -> None:
         destination = Subject(binding.destination_type, binding.destination, binding.vhost)

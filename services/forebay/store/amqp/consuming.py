@@ -151,7 +151,7 @@ class Consuming:
         No consumer gets less than the limit that it started with.
         """
         for subscription, first in self._first_prefetches.items():
-            if subscription.started and subscription.queue.spec.always_persistent:
+            if subscription.started and subscription.queue.spec.is_quorum:
                 subscription.consumer.prefetch = max(first, self.prefetch)
                 subscription.wake()
 
@@ -236,7 +236,7 @@ class Consuming:
         encoder = self._encoders.get(subscription)
         if encoder is None:
             encoder = DeliveryEncoder(self._channel, self._link.frame_max, "", queue.ready_messages)
-        counted = bool(queue.spec.always_persistent or queue.spec.delivery_limit)
+        counted = bool(queue.spec.is_quorum or queue.spec.delivery_limit)
         for encoded, large_body in encoder.encode(contents, earlier, tag, CHUNK_BYTES, counted=counted):
             self._link.gather(encoded)
             if large_body:

@@ -189,7 +189,8 @@ def check_fits_resource(new: pb.QueueDeclaration, spec: QueueSpec) -> None:
     stated.pop(BY_ARGUMENT[NOT_COMPARED].attribute, None)
     if stated.get("dead_letter_strategy") == "at-most-once":  # Both strategies satisfy at-most-once.
         del stated["dead_letter_strategy"]
-    # An application may repeat the resource's own value, whatever a policy makes of it.
+    # An application may repeat the resource's own value, whatever a policy makes of it. If the resource has no
+    # `overflow`, `drop-head` is accepted too: it is RabbitMQ's default, and so says no more than a limit alone.
     own = {"overflow": QueueSpec.overflow} | spec.stated
     differing = {name: value for name, value in stated.items() if name not in own or own[name] != value}
     wanted = current | complete(current | differing)

@@ -31,7 +31,7 @@ class QuorumQueues:
         self.remember(process.spec.uid)
         await self._table.flush()
         async with self._configuring:
-            if not process.spec.always_persistent:
+            if not process.spec.is_quorum:
                 log.info("declared as a quorum queue, so it stores all messages durably", queue=process.spec.name)
                 process.change(self._adjusted(process.spec))
 
@@ -59,4 +59,5 @@ class QuorumQueues:
                 records.QUORUM.delete(self._table, uid)
 
     def _adjusted(self, spec: QueueSpec) -> QueueSpec:
-        return replace(spec, always_persistent=True) if records.QUORUM.has(self._table, spec.uid) else spec
+        is_quorum = records.QUORUM.has(self._table, spec.uid)
+        return replace(spec, always_persistent=True, persistent_by_default=False) if is_quorum else spec

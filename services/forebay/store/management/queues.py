@@ -97,7 +97,7 @@ class QueueReports:
             "name": name,
             "vhost": host,
             "node": NODE,
-            "type": "quorum" if status.always_persistent else "classic",
+            "type": "quorum" if queue.spec.is_quorum else "classic",
             "state": STATES.get(status.state, "down"),
             "durable": status.durable,
             "auto_delete": declaration.auto_delete,
@@ -133,10 +133,13 @@ def visible_queue(request: Request) -> Queue:
 
 def _equivalent_arguments(spec: QueueSpec) -> Json:
     """Convert a StoreQueue's settings to the equivalent AMQP queue arguments, such as `x-max-length`."""
+    own = spec.stated
+    if "max_length" in own or "max_bytes" in own:  # Without `x-overflow`, these arguments would mean `drop-head`.
+        own = {"overflow": spec.overflow} | own
     return {
-        name: setting.value.to_argument(spec.stated[setting.attribute])
+        name: setting.value.to_argument(own[setting.attribute])
         for name, setting in BY_ARGUMENT.items()
-        if spec.stated.get(setting.attribute) not in (None, getattr(QueueSpec, setting.attribute))
+        if own.get(setting.attribute) not in (None, getattr(QueueSpec, setting.attribute))
     }
 
 

@@ -14,7 +14,7 @@ from forebay.store.policies.claimed import claimed_settings
 from forebay.store.policies.matching import Policy, PolicyMatcher
 from forebay.store.policies.precedence import Source, is_unlimited, resolve
 from forebay.store.queueing.publishing.topology import ExchangeSpec
-from forebay.store.queueing.spec import QueueSpec
+from forebay.store.queueing.spec import QueueSpec, default_overflow
 from forebay.util.qualified_names import qualify, split
 
 ARGUMENT = "argument"
@@ -29,6 +29,7 @@ class _Defaults(NamedTuple):
 
     classic: Source
     quorum: Source
+    """The defaults of the quorum queues that clients declare."""
     quorum_priorities: bool
 
     @classmethod
@@ -77,7 +78,7 @@ class PolicySet:
 
     def _default_source(self, queue: QueueSpec) -> Source:
         defaults = self._defaults_for(queue.name)
-        return defaults.quorum if _is_quorum(queue) else defaults.classic
+        return defaults.quorum if queue.declared and _is_quorum(queue) else defaults.classic
 
     def of_queue(self, queue: QueueSpec) -> list[Policy]:
         """Return the policies that apply to a queue: its ordinary policy, then its operator policy.
@@ -96,7 +97,7 @@ class PolicySet:
         if not (policies or queue.inherits or self._default_source(queue).settings):
             return queue
         values = _values(self._resolve(queue, policies))
-        settings = _UNSET | values
+        settings = _UNSET | {"overflow": default_overflow(queue.stated, declared=queue.declared)} | values
         if "delivery_limit" not in queue.stated:
             settings["lifts_delivery_limit"] = values.get("delivery_limit") == 0
         if (exchange := settings["dead_letter_exchange"]) is not None:
@@ -129,15 +130,14 @@ class PolicySet:
         """Return the combined settings of a queue's policy and operator policy, under RabbitMQ's key names."""
         nothing = Source("", {})
         policies = [Source(policy.source, policy.settings) for policy in self.of_queue(queue)]
-        sources = resolve(nothing, policies, nothing, quorum=False)
+        sources = resolve(nothing, policies, nothing, declared=False, quorum=False)
         return to_definition({attribute: source.settings[attribute] for attribute, source in sources.items()})
 
     def _resolve(self, queue: QueueSpec, policies: list[Policy]) -> dict[str, Source]:
         own = Source(ARGUMENT if queue.declared else RESOURCE, queue.stated)
-        quorum = _is_quorum(queue)
         defaults = Source(DEFAULT, {}) if _serves_protocol(queue) else self._default_source(queue)
         sources = [Source(policy.source, policy.settings) for policy in policies]
-        return resolve(own, sources, defaults, quorum=quorum and queue.declared)
+        return resolve(own, sources, defaults, declared=queue.declared, quorum=_is_quorum(queue))
 
     # Exchanges
     def of_exchange(self, name: str) -> list[Policy]:

@@ -14,17 +14,23 @@ class Source(NamedTuple):
     settings: Settings
 
 
-def resolve(own: Source, policies: Sequence[Source], defaults: Source, *, quorum: bool) -> dict[str, Source]:
+def resolve(
+    own: Source, policies: Sequence[Source], defaults: Source, *, declared: bool, quorum: bool
+) -> dict[str, Source]:
     """Decide, for each setting, whether the queue's own value, a policy's or the default applies.
 
-    Return the winning source by attribute name. An operator policy must be the last of `policies`.
+    Return the winning source by attribute name. An operator policy must be the last of `policies`. `declared` says
+    that `own` has a client's arguments, rather than the fields of a StoreQueue.
     """
     ranked = [own, *reversed(policies)]
     decided = {}
     for setting in POLICY_SETTINGS:
         if candidates := [source for source in ranked if setting.attribute in source.settings]:
-            if quorum and setting.attribute == "overflow":  # RabbitMQ's one exception
-                candidates.sort(key=lambda source: source is own)
+            if setting.attribute == "overflow":
+                if declared and quorum:  # RabbitMQ's one exception
+                    candidates.sort(key=lambda source: source is own)
+                # A resource's DropHead never overrides a refusal: Kubernetes or an import may have written it.
+                candidates.sort(key=lambda source: _drops(source) and not (declared and not quorum and source is own))
             decided[setting.attribute] = _strictest(setting, candidates) if setting.policy == "limit" else candidates[0]
         elif setting.attribute in defaults.settings:
             decided[setting.attribute] = defaults
@@ -34,6 +40,10 @@ def resolve(own: Source, policies: Sequence[Source], defaults: Source, *, quorum
 def is_unlimited(attribute: str, value: Any) -> bool:
     """Return whether this value of a limit setting means "no limit"."""
     return value is None or (attribute in ("delivery_limit", "ack_timeout_ms") and not value)
+
+
+def _drops(source: Source) -> bool:
+    return bool(source.settings["overflow"] == "drop-head")
 
 
 def _strictest(setting: QueueSetting, candidates: Sequence[Source]) -> Source:

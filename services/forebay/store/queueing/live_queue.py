@@ -306,7 +306,7 @@ class LiveQueue:
         if spec.max_bytes is not None and spec.rules.counts_bodies_only:
             self._limiter.measure([incoming.contents[position] for position in new])
         needs_consumer = spec.ttl_ms == 0 or (incoming.ttls is not None and 0 in incoming.ttls)
-        if needs_consumer or spec.overflow != "drop-head":
+        if needs_consumer or (spec.overflow != "drop-head" and limits.has_limit(spec)):
             depth = self._limiter.depth
             size = sum(map(incoming.sizes.__getitem__, new))
             demand = self.dispatcher.demand(depth.ready + len(new), depth.ready_bytes + size)

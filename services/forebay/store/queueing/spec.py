@@ -17,6 +17,14 @@ keeps the order for this many redeliveries, and then drops the message.
 """
 
 
+def default_overflow(stated: dict[str, Any], *, declared: bool) -> Overflow:
+    """Return what a full queue does if neither its own settings, `stated`, nor a policy has an overflow behavior.
+
+    It refuses messages, unless a client has declared it with a length limit, which means `drop-head` in RabbitMQ.
+    """
+    return "drop-head" if declared and ("max_length" in stated or "max_bytes" in stated) else "reject-publish"
+
+
 @dataclass(frozen=True)
 class QueueSpec:
     """Settings of one queue. Times are in milliseconds. 0 disables a limit unless noted otherwise."""
@@ -45,6 +53,7 @@ class QueueSpec:
     max_bytes: int | None = None
     """Maximum total size of the queue's messages, in bytes; None for no limit."""
     overflow: Overflow = "drop-head"
+    """The default is RabbitMQ's, for declared queues. `default_overflow` also covers StoreQueues and policies."""
     count_unacked: bool = False
     """Whether unacknowledged messages count toward the queue's length and size limits."""
     max_priority: int = 0
@@ -80,6 +89,8 @@ class QueueSpec:
     """Milliseconds for which the queue remembers a message ID, and treats messages with that ID as duplicates."""
     always_persistent: bool = False
     """Whether the queue stores transient messages durably too."""
+    persistent_by_default: bool = False
+    """Whether `always_persistent` is only the default of a durable StoreQueue, which stays a classic queue."""
     temporary: bool = False
     """Whether the queue is temporary: it has no data directory, and is not part of the other queues' commits."""
     internal: bool = False
@@ -94,8 +105,8 @@ class QueueSpec:
     stated: dict[str, Any] = field(default_factory=dict, hash=False)
     """The settings that the queue's declaration or StoreQueue gives explicitly, by `QueueSpec` attribute name.
 
-    Values that come from policies or defaults are not included. Neither is a StoreQueue field that is set to its
-    default value.
+    Values that come from policies or defaults are not included. Neither is a StoreQueue field that has the
+    default that Kubernetes fills in.
     """
     declared: bool = False
     """Whether a client has declared the queue. It is false for a StoreQueue and for the Store's own queues."""
@@ -126,6 +137,11 @@ class QueueSpec:
     def __post_init__(self) -> None:
         rules = choose_rules(declared=self.declared, quorum=self.always_persistent, former=self.keeps_former_rules)
         object.__setattr__(self, "rules", rules)
+
+    @property
+    def is_quorum(self) -> bool:
+        """Whether AMQP clients see a quorum queue."""
+        return self.always_persistent and not self.persistent_by_default
 
     @property
     def level_order(self) -> LevelOrder:

@@ -62,7 +62,7 @@ class DamagedReplica(Schedule):
     def _configure(self):
         super()._configure()
         self.world.spec.pop("fsync", None)  # A power loss would then damage a second replica.
-        settings = ({"ttl": f"{self.TTL_SECONDS}s"}, {"maxLength": 8})
+        settings = ({"ttl": f"{self.TTL_SECONDS}s"}, {"maxLength": 8, "overflow": "DropHead"})
         for name, own in zip(self.SOURCES, settings, strict=True):
             self.world.queues[name] = {"bindings": [name], "deadLetter": {"address": self.TARGET}, **own}
         self.world.queues[self.TARGET] = {"bindings": [self.TARGET]}

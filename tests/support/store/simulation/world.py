@@ -24,7 +24,10 @@ from support.store.simulation.loop import PROCESS, VirtualLoop
 from support.store.simulation.network import ApiServer, Network
 from support.store.simulation.node import IDENTITY, Node, simulated
 
-QUEUES = {"plain": {"bindings": ["plain", "both"]}, "ranked": {"bindings": ["ranked", "both"], "maxPriority": 1}}
+QUEUES = {
+    "plain": {"bindings": ["plain", "both"], "alwaysPersistent": False},
+    "ranked": {"bindings": ["ranked", "both"], "alwaysPersistent": False, "maxPriority": 1},
+}
 """Messages to the address `both` share their bodies in the message store."""
 TRANSIENT = b"transient"
 COMPARISON_SECONDS = 30

@@ -87,7 +87,10 @@ class Audit:
         """Excuse what a restart or failover may lose."""
         self._primary_changed = True
         for queue, spec in self._plan.queues.items():
-            self._excused[queue] |= self._transient if spec.get("durable", True) else self._sent[queue]
+            if not spec.get("durable", True):
+                self._excused[queue] |= self._sent[queue]
+            elif spec.get("alwaysPersistent") is False:
+                self._excused[queue] |= self._transient
 
     def owed(self) -> dict[str, set[int]]:
         """Return the messages that the Store must still have, for the queues that have any."""

@@ -170,10 +170,11 @@ def _queue(random: Random) -> dict[str, Any]:
         (0.5, {"redelivery": {"delay": delay, "maxDelay": delay}}),
         (0.15, {"deliveryLimit": random.choice([1, 3])}),
         (0.1, {"ttl": "1s"}),
-        (0.1, {"maxLengthBytes": "20MiB", "overflow": random.choice(["DropHead", None])}),
+        (0.1, {"maxLengthBytes": "20MiB", "overflow": "DropHead", "alwaysPersistent": random.choice([False, None])}),
         (0.1, {"durable": False}),
     ]
-    return {key: value for chance, fields in options if random.random() < chance for key, value in fields.items()}
+    spec = {key: value for chance, fields in options if random.random() < chance for key, value in fields.items()}
+    return {"alwaysPersistent": False} | spec
 
 
 def _publishers(random: Random, queues: list[str], largest: int, shares: float) -> Publishers:

@@ -122,7 +122,10 @@ def test_cel_rule_has_a_field_path_reason_and_message(rule, expected):
             AllowedWhen("hush", "side", ("left", "right")),
             '!(has(self.hush)) || has(self.side) && self.side in ["left", "right"]',
         ),
-        (RequiredWhen("hush", "side", ("left", "right")), '!(self.side in ["left", "right"]) || has(self.hush)'),
+        (
+            RequiredWhen("hush", "side", ("left", "right")),
+            '!(has(self.side) && self.side in ["left", "right"]) || has(self.hush)',
+        ),
     ],
 )
 def test_each_rule_translates_to_the_expected_cel_expression(rule, expression):

@@ -16,6 +16,7 @@ from forebay.migration.rabbitmq.patterns import split_lookahead, without_lookahe
 from support.common.environment import CHECKOUT
 
 EXPORTS = CHECKOUT / "tests" / "data" / "rabbitmq"
+QUORUM = {"x-queue-type": "quorum"}
 
 
 def convert(protect=False, **definitions):
@@ -53,6 +54,40 @@ def test_large_output_is_divided_into_readable_files(tmp_path, monkeypatch):
     assert max(file.stat().st_size for file in tmp_path.glob("*.yaml")) <= 700
     expected = convert_definitions((EXPORTS / "definitions-4.2.json").read_text(), "main", protect=True)
     assert len(read_files([tmp_path]).resources) == len(expected.manifests)
+
+
+@pytest.mark.parametrize(
+    ("definition", "overflow"),
+    [
+        ({"max-length": 0}, "DropHead"),
+        ({"max-length-bytes": 5}, "DropHead"),
+        ({"max-length": 5, "overflow": "reject-publish"}, "RejectPublish"),
+        ({"message-ttl": 5}, None),
+    ],
+)
+def test_length_limit_keeps_rabbitmqs_overflow(definition, overflow):
+    queue = {"name": "q", "arguments": {f"x-{key}": value for key, value in definition.items()}}
+    specs, _ = convert(protect=True, queues=[queue], policies=[policy(definition)])
+    assert [specs[name].get("overflow") for name in ("queue q", "policy p")] == [overflow, overflow]
+
+
+@pytest.mark.parametrize(
+    ("version", "arguments", "policies", "expected"),
+    [
+        ("4.2.0", {}, [], (False, None)),
+        ("3.10.0", QUORUM, [], (True, None)),
+        ("4.2.0", QUORUM, [], (True, 21)),
+        ("4.2.0", QUORUM, [policy({"delivery-limit": 50}, "other")], (True, 21)),
+        ("4.2.0", QUORUM, [policy({"delivery-limit": 50})], (True, None)),
+        ("4.2.0", QUORUM, [policy({"delivery-limit": -1})], (True, None)),
+        ("4.2.0", QUORUM | {"x-delivery-limit": 50}, [], (True, 51)),
+        ("4.2.0", QUORUM | {"x-delivery-limit": -1}, [], (True, None)),
+    ],
+)
+def test_protected_queue_states_rabbitmqs_persistence_and_delivery_limit(version, arguments, policies, expected):
+    queues = [{"name": "q", "arguments": arguments}]
+    specs, _ = convert(protect=True, rabbit_version=version, queues=queues, policies=policies)
+    assert (specs["queue q"]["alwaysPersistent"], specs["queue q"].get("deliveryLimit")) == expected
 
 
 def test_policy_skips_the_queue_types_that_lack_one_of_its_keys():

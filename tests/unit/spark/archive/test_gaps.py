@@ -55,7 +55,7 @@ async def test_allowed_loss_is_recorded_without_failing_the_run(store, tmp_path)
 
 async def test_messages_that_vanish_during_a_batch_become_a_gap(store, tmp_path, monkeypatch):
     loop, run_rows = asyncio.get_running_loop(), Destination.run_rows
-    store.add("StoreQueue", "orders", maxLength=3)
+    store.add("StoreQueue", "orders", maxLength=3, overflow="DropHead")
 
     def trim_first(*arguments):
         asyncio.run_coroutine_threadsafe(store.apply(), loop).result()

@@ -69,7 +69,9 @@ async def test_replayed_message_is_archived_on_request(store, tmp_path):
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_dead_letter_is_archived_with_its_reason_and_address(store, tmp_path, kind):
     await archive(tmp_path, kind)
-    store.add("StoreQueue", "mail", bindings=["mail.#"], maxLength=1, deadLetter={"address": "orders"})
+    store.add(
+        "StoreQueue", "mail", bindings=["mail.#"], maxLength=1, overflow="DropHead", deadLetter={"address": "orders"}
+    )
     await store.apply()
     dead = pa.record_batch({"address": ["orders"], "body": [b"dead"]})
     marks = {name: values[0].as_py() for name, values in replay_marks(tmp_path).headers("run", dead, None).items()}

@@ -17,6 +17,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError
 from forebay.store.broker.arguments import check_fits_resource, declared_spec
 from forebay.store.configuration import queue_spec
+from forebay.store.queueing.limits import has_limit
 from forebay.util.qualified_names import qualify
 from support.common.manifests import storequeue
 
@@ -70,7 +71,10 @@ def test_import_has_the_settings_of_the_declaration_and_accepts_it(arguments, ho
     declared = declaration(arguments, qualify(host, "orders"))
     check_fits_resource(declared, imported)
     as_declared = replace(imported, resource_name="", declared=True)
-    assert as_declared == replace(declared_spec(declared, imported.uid), stated=imported.stated)
+    expected = replace(declared_spec(declared, imported.uid), stated=imported.stated)
+    if not has_limit(expected) and "x-overflow" not in arguments:  # It has no effect then.
+        expected = replace(expected, overflow="reject-publish")
+    assert as_declared == expected
 
 
 def test_table_has_every_field_of_the_model():

@@ -260,7 +260,8 @@ async def test_outcome_is_held_back_while_too_few_replicas_are_in_sync(store, st
 
 
 async def test_outcome_says_whether_any_queue_has_the_message_on_disk(store):
-    store.add("StoreQueue", "ledger", alwaysPersistent=True)
+    store.add("StoreQueue", "ledger")
+    store.add("StoreQueue", "jobs", alwaysPersistent=False)
     await store.apply()
     await store.call("DeclareQueue", queue={"name": "cache", "durable": False})
     for key in ("cache", "jobs"):

@@ -9,6 +9,7 @@ from support.store.hub import CONFIRMED, REFUSED, HubHarness, queue
 from support.store.policies import policies
 
 BODIES = [b"1", b"2", b"3"]
+DROP = {"overflow": "DropHead"}
 
 
 def governed(*specs, **own):
@@ -25,11 +26,12 @@ async def queues():
 @pytest.mark.parametrize(
     ("specs", "own", "kept", "last_outcome"),
     [
-        ([{"maxLength": 2}], {}, BODIES, CONFIRMED),
-        ([{"maxLengthBytes": "1KB", "maxLength": 1}], {"max_length": 2}, BODIES[1:], CONFIRMED),
+        ([{"maxLength": 2} | DROP], {}, BODIES, CONFIRMED),
+        ([{"maxLengthBytes": "1KB", "maxLength": 1} | DROP], {"max_length": 2}, BODIES[1:], CONFIRMED),
         ([{"maxLength": 2, "overflow": "RejectPublish"}], {}, BODIES[:2], REFUSED),
-        ([{"maxLength": 1}, {"maxLength": 2, "operator": True}], {}, BODIES[:2], REFUSED),
-        ([{"maxLength": 3, "operator": True}], {"max_length": 2}, BODIES[1:], CONFIRMED),
+        ([{"maxLength": 2}], {}, BODIES[:2], REFUSED),
+        ([{"maxLength": 1} | DROP, {"maxLength": 2, "operator": True}], {}, BODIES[:2], REFUSED),
+        ([{"maxLength": 3, "operator": True} | DROP], {"max_length": 2}, BODIES[1:], CONFIRMED),
     ],
 )
 async def test_inherited_length_limit_is_suspended_or_refuses_publishers(queues, specs, own, kept, last_outcome):
@@ -44,7 +46,7 @@ async def test_new_policy_trims_a_claimed_queue_only_after_its_release(queues):
     await queues.open(queue("q"))
     await queues.hub.queue("q").claim("reader")
     await queues.publish("q", *BODIES)
-    await queues.apply(governed({"maxLength": 1}))
+    await queues.apply(governed({"maxLength": 1} | DROP))
     assert await queues.contents("q") == BODIES
     await queues.hub.queue("q").release()
     await queues.until(lambda: queues.status("q").ready == 1)
@@ -69,7 +71,7 @@ async def test_inherited_ttl_spares_messages_from_before_and_after_the_claim(que
 
 
 def test_settings_of_a_claimed_queue_show_what_the_claim_has_changed():
-    policy = {"ttl": "5s", "maxLength": 2, "operator": True}
+    policy = {"ttl": "5s", "maxLength": 2, "operator": True} | DROP
     settings = policies(policy).describe_queue(governed(policy), claimed=True)
     assert {each.name: (each.value, each.source) for each in settings} == {
         "ttl": ("no limit", "claim"),
