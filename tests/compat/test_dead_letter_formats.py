@@ -8,6 +8,7 @@ import pytest
 import pytest_asyncio
 
 from compat.channels import amqp_channel, bodies, get_all, wait_for_messages
+from forebay.store.queueing.dead_letters.set_aside import KEPT
 from support.common.eventually import eventually
 from support.store.recorded_data import extract
 from support.store.server import StoreServer
@@ -31,14 +32,17 @@ def channel(server):
         yield channel
 
 
-async def test_expired_letter_waits_although_its_target_is_gone(server, channel):
-    async def is_blocked():
-        return any(each.reason == "DeadLettersBlocked" for each in await server.degradations())
+async def test_expired_letter_is_kept_although_its_target_is_gone(server, channel):
+    async def is_kept():
+        async with server.client() as store:
+            return any((each.name, each.ready) == (KEPT, 1) for each in await store.queues())
 
-    await eventually(is_blocked)
+    await eventually(is_kept)
     server.queue("dead")
     server.policy("letters", "^expiring$", deadLetter={"address": "dead"})
     await server.applied()
+    async with server.client() as store:
+        assert await store.resend(KEPT) == 1
     assert await wait_for_messages(channel, "dead", 1) == [b"expired"]
 
 

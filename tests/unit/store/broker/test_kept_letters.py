@@ -8,7 +8,7 @@ from pika.spec import BasicProperties
 from forebay.msgstore.reserve import Reserve
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import Span
-from forebay.store.queueing.dead_letters.deaths import DELIVERY_LIMIT, EXPIRED
+from forebay.store.queueing.dead_letters.deaths import DELIVERY_LIMIT, EXPIRED, REJECTED
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE
 from forebay.store.queueing.dead_letters.stored_rejections import COUNTS
 from forebay.store.queueing.publishing.topology import Binding
@@ -112,13 +112,13 @@ async def test_waiting_letters_are_set_aside_when_their_target_is_removed(core, 
     assert not core.problems()
 
 
-async def test_job_that_a_restart_finds_late_is_set_aside(core):
+async def test_rejected_letter_that_a_restart_finds_late_is_set_aside(core):
     """On a full disk, a queue may store that a job is a dead letter, but not where to look for it at a start."""
-    await core.apply(queue("jobs", delivery_limit=1, ordering_key="address"))
+    await core.apply(queue("jobs", ordering_key="address"))
     await core.publish("jobs", b"job")
     await RecordingConsumer(core.hub, "jobs").deliveries(1)
     live = core.hub.queue("jobs").live
-    live.core.backing.set_deliveries(Span(0, 0, 1), COUNTS[DELIVERY_LIMIT], on_disk_only=False)
+    live.core.backing.set_deliveries(Span(0, 0, 1), COUNTS[REJECTED], on_disk_only=False)
     await live.committed()
     await core.restart(clean=False)
     RecordingConsumer(core.hub, "jobs")
