@@ -9,7 +9,8 @@ from support.store.hub import HubHarness, attach
 class SteppedWorker:
     """A worker on the queue `jobs`. Each job starts when it arrives, and is named by its body."""
 
-    def __init__(self, harness: HubHarness, prefetch: int = 10, **start) -> None:
+    def __init__(self, harness: HubHarness, prefetch: int = 10, *, ends_late_jobs: bool = False, **start) -> None:
+        self._ends_late_jobs = ends_late_jobs
         self._harness = harness
         self.start = {"prefetch": prefetch, "credit": prefetch, "backoff": True, **start}
         self.tracker = JobTracker(harness.clock.monotonic, self._begin)
@@ -21,6 +22,7 @@ class SteppedWorker:
         self._buffer = SettlementBuffer(1, *[lambda *_: None] * 3)
         self._buffer.restores_credit = bool(self.start["credit"])
         start = self.tracker.name_jobs()
+        start.ends_late_jobs = self._ends_late_jobs
         edit(start)
         self.session = attach(self._harness.hub, "jobs", worker=start, **self.start)
         self.exchange()

@@ -91,6 +91,7 @@ class StreamConsumer:
             credit_bytes=start.credit_bytes if start.HasField("credit_bytes") else None,
             whole_prefetch=start.whole_prefetch,
         )
+        self._consumer.can_run_alone = True
         self._consumer.connection = connection or peer
         self._backoff_is_chosen = start.HasField("backoff")
         # Consumers that manage their credit get no backoff by default, because they may rely on the order.
@@ -202,7 +203,8 @@ class StreamConsumer:
             )
         if item.count > self._consumer.outstanding.count:
             raise UnknownDeliveryError(item.first, item.count)
-        return range(item.first, item.first + item.count), item.disposition, item.delay_ms, item.already_counted
+        numbers = range(item.first, item.first + item.count)
+        return numbers, item.disposition, item.delay_ms, item.already_counted, item.timed_out
 
     def take(self) -> bytes | None:
         """Return the next serialized response for the client, or None if there is nothing to send.

@@ -14,20 +14,34 @@ async def counts(queues):
 
 
 @pytest.mark.parametrize("limit", [1, 3])
-@pytest.mark.parametrize("ending", ["close", "disconnect", "store crash"])
+@pytest.mark.parametrize("ending", ["close", "store crash"])
 async def test_only_the_poison_message_reaches_the_delivery_limit(volatile, limit, ending):
     await volatile.open(queue("q", delivery_limit=limit, max_priority=1))
     await volatile.publish("q", *JOBS)
     for _ in range(limit):
         tap = RecordingConsumer(volatile.hub, "q")
         assert await tap.bodies(3) == JOBS
-        if ending != "store crash":
-            tap.session.leave(1 if ending == "close" else None)
+        if ending == "close":
+            tap.session.leave(1)
         await volatile.hub._committer.barrier()
         await volatile.restart(clean=ending != "store crash")
     good = await RecordingConsumer(volatile.hub, "q").deliveries(2)
     flagged = int(ending != "close" and limit > 1)
     assert [(each.message.body, each.deliveries) for each in good] == [(b"1", flagged), (b"2", flagged)]
+
+
+@pytest.mark.parametrize("limit", [1, 3])
+async def test_only_the_poison_message_reaches_the_delivery_limit_by_disconnects(volatile, limit):
+    await volatile.open(queue("q", delivery_limit=limit, max_priority=1))
+    await volatile.publish("q", *JOBS)
+    for expected in [JOBS, *[JOBS[:1]] * max(1, limit - 1)]:
+        tap = RecordingConsumer(volatile.hub, "q")
+        assert await tap.bodies(len(expected)) == [each.message.body for each in tap.received] == expected
+        tap.session.leave(None)
+    await volatile.hub._committer.barrier()
+    await volatile.restart(clean=True)
+    good = await RecordingConsumer(volatile.hub, "q").deliveries(2)
+    assert [(each.message.body, each.deliveries) for each in good] == [(b"1", int(limit > 1)), (b"2", int(limit > 1))]
 
 
 async def test_an_uncounted_delivery_overrides_a_checkpointed_count(queues):

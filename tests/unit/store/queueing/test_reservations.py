@@ -7,6 +7,7 @@ from forebay.protocols.jobs import MAX_NAMED_JOBS
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.store.grpc.servicer import check_start
 from forebay.store.queueing.delivery.consumers import Consumer
+from forebay.store.queueing.delivery.isolation import ISOLATION_SECONDS
 from forebay.store.queueing.delivery.reservations import RESERVATION_SECONDS
 from forebay.store.queueing.delivery.unowned import FIRST_WORKER_SECONDS
 from support.store import worker_fleet
@@ -151,6 +152,8 @@ async def test_late_worker_does_not_win_a_job_back_whose_next_delivery_was_not_c
     other = await fleet.add()
     late.cut()
     await fleet.run(RESERVATION_SECONDS)
+    await fleet.run(ISOLATION_SECONDS)
+    assert other.names == "b1 a1"
     late.finish("a1")
     await fleet.interrupt(how)
     await fleet.reconnect(*([late, other] if late_is_first else [other, late]))

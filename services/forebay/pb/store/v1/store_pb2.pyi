@@ -410,18 +410,20 @@ class ConsumeStart(_message.Message):
     def __init__(self, queue: _Optional[str] = ..., consumer: _Optional[str] = ..., prefetch: _Optional[int] = ..., exclusive: _Optional[bool] = ..., no_ack: _Optional[bool] = ..., priority: _Optional[int] = ..., credit: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., credit_bytes: _Optional[int] = ..., unlimited_prefetch: _Optional[bool] = ..., quiet: _Optional[bool] = ..., auto_credit: _Optional[bool] = ..., backoff: _Optional[bool] = ..., reply_key: _Optional[bytes] = ..., forwarding: _Optional[bool] = ..., resuming: _Optional[bool] = ..., worker: _Optional[_Union[WorkerStart, _Mapping]] = ..., whole_prefetch: _Optional[bool] = ...) -> None: ...
 
 class WorkerStart(_message.Message):
-    __slots__ = ("id", "stream", "incarnation", "jobs", "yields_expiring")
+    __slots__ = ("id", "stream", "incarnation", "jobs", "yields_expiring", "ends_late_jobs")
     ID_FIELD_NUMBER: _ClassVar[int]
     STREAM_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     JOBS_FIELD_NUMBER: _ClassVar[int]
     YIELDS_EXPIRING_FIELD_NUMBER: _ClassVar[int]
+    ENDS_LATE_JOBS_FIELD_NUMBER: _ClassVar[int]
     id: bytes
     stream: int
     incarnation: str
     jobs: _containers.RepeatedCompositeFieldContainer[JobName]
     yields_expiring: bool
-    def __init__(self, id: _Optional[bytes] = ..., stream: _Optional[int] = ..., incarnation: _Optional[str] = ..., jobs: _Optional[_Iterable[_Union[JobName, _Mapping]]] = ..., yields_expiring: _Optional[bool] = ...) -> None: ...
+    ends_late_jobs: bool
+    def __init__(self, id: _Optional[bytes] = ..., stream: _Optional[int] = ..., incarnation: _Optional[str] = ..., jobs: _Optional[_Iterable[_Union[JobName, _Mapping]]] = ..., yields_expiring: _Optional[bool] = ..., ends_late_jobs: _Optional[bool] = ...) -> None: ...
 
 class JobName(_message.Message):
     __slots__ = ("position", "taken_ms", "checksum", "deliveries", "running_ms")
@@ -450,18 +452,20 @@ class JobReport(_message.Message):
     def __init__(self, incarnation: _Optional[str] = ..., reservation_ms: _Optional[int] = ..., resumed: _Optional[_Iterable[int]] = ..., lost: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Settlement(_message.Message):
-    __slots__ = ("first", "count", "disposition", "delay_ms", "already_counted")
+    __slots__ = ("first", "count", "disposition", "delay_ms", "already_counted", "timed_out")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     DISPOSITION_FIELD_NUMBER: _ClassVar[int]
     DELAY_MS_FIELD_NUMBER: _ClassVar[int]
     ALREADY_COUNTED_FIELD_NUMBER: _ClassVar[int]
+    TIMED_OUT_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     disposition: Disposition
     delay_ms: int
     already_counted: bool
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., delay_ms: _Optional[int] = ..., already_counted: _Optional[bool] = ...) -> None: ...
+    timed_out: bool
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., delay_ms: _Optional[int] = ..., already_counted: _Optional[bool] = ..., timed_out: _Optional[bool] = ...) -> None: ...
 
 class ConsumeResponse(_message.Message):
     __slots__ = ("deliveries", "settled", "active", "deferred", "credit_bytes", "requeue_mode", "notice", "job_rules", "job_report")

@@ -59,11 +59,11 @@ LATE_LOAD = 1 << 32
 A queue with an ordering key serves the consumer with the lowest count first, so the slow one comes last.
 """
 
-Settlement = tuple[range, int, int] | tuple[range, int, int, bool]
+Settlement = tuple[range, int, int] | tuple[range, int, int, bool, bool]
 """A consumer's acknowledgement, rejection or requeue of a range of deliveries.
 
-The items are the delivery numbers, the `Disposition`, and the requeue delay in milliseconds. An optional fourth item,
-`already_counted`, says that a requeue must not count as another failed attempt.
+The items are the delivery numbers, the `Disposition`, and the requeue delay in milliseconds. Two optional items
+describe a requeue: `already_counted`, if it must not count as another failed attempt, and `timed_out`.
 """
 
 
@@ -80,13 +80,17 @@ class Consumer:
         "backoff",
         "batch",
         "batch_first",
+        "can_run_alone",
         "connection",
         "credit",
         "credit_bytes",
         "deferred",
+        "ended_with",
+        "ends_late_jobs",
         "exclusive",
         "failure",
         "forwarding",
+        "has_timed_out",
         "immediate",
         "is_batch_pending",
         "is_bounded",
@@ -114,7 +118,7 @@ class Consumer:
         "worker_id",
     )
 
-    def __init__(
+    def __init__(  # noqa: PLR0915 - one statement for each attribute
         self,
         name: str,
         peer: str = "",
@@ -202,6 +206,14 @@ class Consumer:
         is also set once a disconnected consumer's oldest delivery has been requeued early, so that only one delivery
         fails.
         """
+        self.can_run_alone = False
+        """Whether the queue searches for the cause of this consumer's death by `Isolation`.
+
+        If not, the oldest delivery is blamed, and the consumer gets suspects like other messages.
+        """
+        self.ended_with = 0  # Number of deliveries that may have caused its end.
+        self.has_timed_out = False  # Whether it was dismissed for exceeding the `ackTimeout`.
+        self.ends_late_jobs = False  # See `WorkerStart`.
         self.worker_id = b""  # Empty unless it has asked for reservations.
         self.job_report: pb.JobReport | None = None  # What it has yet to learn about the jobs that it has named.
         self.awaits_commits = True

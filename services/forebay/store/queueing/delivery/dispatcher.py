@@ -6,17 +6,20 @@ When a consumer disconnects, this module decides which of its unsettled deliveri
 
 - If the consumer has reported the last delivery that it saw (`last_seen`), the deliveries up to that one have failed.
   Later deliveries, and a batch that was not sent yet, have not.
-- Without `last_seen`, only the oldest delivery has failed, because applications process deliveries in order. A message
-  that crashes its consumers therefore does not push the messages behind it to the delivery limit.
+- Without `last_seen`, a delivery has failed if it was the only one. If there were several, and the queue has a delivery
+  limit, none has, and `isolation.py` finds the cause. Otherwise the oldest has failed. That also applies to clients
+  that poll, and to AMQP consumers of a declared queue.
 - The oldest delivery has not failed if some message exceeded the client's receive limit. That message broke the stream,
   and is skipped instead. Nor has it failed if the consumer was still working on messages from an earlier stream,
   because that attempt has already been counted.
 - No delivery has failed if the consumer only forwards messages elsewhere, or if the Store itself disconnects all
   consumers.
 
-A consumer that exceeds the `ackTimeout` is disconnected under the same rules. A forwarding consumer has no such
-timeout, because it waits for its destination. Some consumers (workers) get time to reconnect, and the rules apply only
-after that time; see `reservations.py`.
+Some consumers (workers) get time to reconnect, and the rules apply only after that time; see `reservations.py`.
+
+A consumer that exceeds the `ackTimeout` is disconnected, and its oldest delivery has failed. A worker that ends late
+jobs itself gets time to report that, and otherwise counts as dead. A forwarding consumer has no such timeout, because
+it waits for its destination.
 """
 
 import asyncio
@@ -52,7 +55,7 @@ from forebay.store.queueing.delivery.oversized import fits
 from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.delivery.reservations import NamedJob, Reservations
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
-from forebay.store.queueing.delivery.stall import Sample, StallDetector
+from forebay.store.queueing.delivery.stall import REPEATED_FAILURES, STUCK, Sample, StallDetector
 from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_bounds
 from forebay.store.queueing.limits import has_limit
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
@@ -71,6 +74,8 @@ KEY_BACKLOG_FACTOR = 4
 The ratio compares the memory for the messages that wait for their ordering key with that for the unacknowledged
 messages.
 """
+REPORT_SECONDS = 5.0
+"""Seconds beyond the `ackTimeout` in which a worker that ends late jobs itself must report that."""
 _UNNUMBERED = 1 << 62
 """Placeholder sequence number for messages that go straight to a consumer without being enqueued.
 
@@ -192,6 +197,8 @@ class DeliveryDispatcher:
         self._guarded = guarded
         self.capacity = ConsumerCapacity(core.clock)
         self._stall = StallDetector()
+        self._timeouts = 0
+        """Number of times that the `ackTimeout` was exceeded since a consumer last settled a delivery in time."""
         self._uncertain_below: Sequence[int] = ()
 
     def restore(self, *, crashed: bool, epoch: int) -> None:
@@ -311,6 +318,8 @@ class DeliveryDispatcher:
         if consumer.no_ack:
             self.check_unordered(ordering_keys.NO_ACK)
         self.consumers.add(consumer)
+        consumer.can_run_alone |= not self._core.spec.declared
+        consumer.can_run_alone &= not (consumer.no_ack or consumer.forwarding)
         consumer.uncertain_below = self._uncertain_below
         self.consumers.expect(consumer, self._core.clock.monotonic())
         self.redelivery.offer_oversized(consumer.receive_limit)
@@ -327,6 +336,7 @@ class DeliveryDispatcher:
             self.consumers.remove(replaced)  # The queue does not become unused.
             self._remove(replaced, None, is_broken=True)
             replaced.fail(UnavailableError("the worker has opened another stream", reason="STREAM_REPLACED"))
+        consumer.ends_late_jobs = start.ends_late_jobs
         self.attach(consumer)
         self.reservations.resume(consumer, start, incarnation, chain(self.consumers.all(), self.holders))
         self.serve()
@@ -423,6 +433,8 @@ class DeliveryDispatcher:
     @property
     def stall(self) -> str:
         """Why the queue makes no progress, with the remedy; empty unless it is stalled."""
+        if self._timeouts >= (REPEATED_FAILURES if self.consumers else 1) and self.deliverable:
+            return STUCK
         problem = self._stall.problem and self._stall.problem_at(self._finished)
         return self.problem if problem and self.limited else problem
 
@@ -447,6 +459,8 @@ class DeliveryDispatcher:
         core = self._core
         if core.spec.internal or not (self.deliverable or self._oldest):
             self._stall.clear()
+            if self.consumers:
+                self._timeouts = 0
             return
         now = core.clock.monotonic()
         busy_since = next(iter(self._oldest.values()), None)
@@ -496,7 +510,7 @@ class DeliveryDispatcher:
         """Give batches of messages to the waiting consumers round-robin, until messages or consumers run out.
 
         Return two values: whether a consumer could take more, and the most messages that may still be deliverable. A
-        consumer is skipped and added to `held_up` if it must wait for a disconnected consumer to reconnect.
+        consumer is skipped and added to `held_up` if it must wait for a disconnected consumer, or for an isolation.
         """
         core = self._core
         consumers = self.consumers
@@ -504,13 +518,18 @@ class DeliveryDispatcher:
         order = self.order
         keys = self._keys
         reservations = self.reservations
+        isolation = self.redelivery.isolation
         ready = len(backing) if order is None else order.deliverable
         turns = 0  # Left in this round, in which the consumers of one priority get equal parts.
-        while (consumer := (keys or consumers).next()) and (ready or reservations.unowned.held):
+        while (consumer := (keys or consumers).next()) and (ready or reservations.unowned.held or isolation.waiting):
             may_wait = self._followers or self.limited or consumer.priority < consumers.top_priority
             if may_wait and self._must_wait(consumer):
                 break
-            if reservations.streams and reservations.holds_up(consumer, ready, is_alone=len(consumers) == 1):
+            is_held_up = reservations.streams and reservations.holds_up(consumer, ready, is_alone=len(consumers) == 1)
+            if not is_held_up and (isolation.suspects or isolation.waiting):
+                is_held_up = self._waits_for_isolation(consumer)
+                ready = self.deliverable
+            if is_held_up:
                 consumers.served(consumer)
                 held_up.append(consumer)
                 continue
@@ -533,6 +552,15 @@ class DeliveryDispatcher:
         if ready and (backing.cooling or backing.cold):
             core.wake()
         return consumer is not None, ready
+
+    def _waits_for_isolation(self, consumer: Consumer) -> bool:
+        """Return whether a consumer is skipped because of suspects. If it can take a waiting one, requeue that."""
+        isolation = self.redelivery.isolation
+        if isolation.holds_up(consumer, len(self.consumers)):
+            return True
+        if isolation.waiting:
+            isolation.offer(consumer)
+        return bool(isolation.waiting) and not self.deliverable
 
     def _allowed_while_limited(self, consumer: Consumer, count: int) -> int:
         """Return how many of `count` messages a consumer may get while the queue is over its memory limit.
@@ -651,6 +679,8 @@ class DeliveryDispatcher:
             self.expire()
         if back := core.back.count:
             count = max(1, min(count, core.back.ahead(core.counters.delivered)))
+        isolation = self.redelivery.isolation
+        count = 1 if isolation.expects_suspect else count
         runs = core.backing.fetch(count, consumer.capacity_bytes, counted=not consumer.no_ack)
         if not runs:
             return False
@@ -660,6 +690,7 @@ class DeliveryDispatcher:
         fresh = self.redelivery.within_limit(runs)
         if consumer.backoff and self.redelivery.backoff.suspects and not core.spec.single_active_consumer:
             fresh = self.redelivery.without_suspects(fresh)
+        fresh = isolation.sift(fresh, consumer)
         if fresh and consumer.no_ack and not fits(fresh[0].sizes[0], consumer.receive_limit):
             (message,) = fresh  # A large message is fetched alone.
             self._dismiss(consumer, exceeds_receive_limit(message.size_bytes + ENVELOPE_BYTES, consumer.receive_limit))
@@ -747,7 +778,13 @@ class DeliveryDispatcher:
 
     # Settlement
     def settle(
-        self, consumer: Consumer, numbers: range, disposition: int, delay_ms: int = 0, already_counted: bool = False
+        self,
+        consumer: Consumer,
+        numbers: range,
+        disposition: int,
+        delay_ms: int = 0,
+        already_counted: bool = False,
+        timed_out: bool = False,
     ) -> None:
         """Acknowledge, reject or requeue a range of a consumer's deliveries.
 
@@ -764,6 +801,7 @@ class DeliveryDispatcher:
         if self._keys:
             self._keys.note_settlement(consumer, numbers)
         self.consumers.refresh(consumer)
+        self._note_outcome(consumer, spans, disposition, timed_out=timed_out)
         if consumer.unreported is not None and disposition == pb.DISPOSITION_ACK:
             core.counters.acked += len(numbers)
             core.ack(spans)
@@ -788,6 +826,14 @@ class DeliveryDispatcher:
             core.ack(spans)
             if waiter:
                 core.wait_lazily(waiter)
+
+    def _note_outcome(self, consumer: Consumer, spans: Sequence[Span], disposition: int, *, timed_out: bool) -> None:
+        if timed_out and disposition == pb.DISPOSITION_REQUEUE:
+            self._note_timeout(consumer, spans[0])
+        elif disposition != pb.DISPOSITION_RELEASE:
+            self._timeouts = 0
+            if self.redelivery.isolation.suspects:
+                self.redelivery.isolation.clear(spans)
 
     def _requeue(
         self, consumer: Consumer, spans: Sequence[Span], delay_ms: int, waiter: SettlementWaiter | None
@@ -875,6 +921,8 @@ class DeliveryDispatcher:
             consumer.batch = []
         if last_seen is not None:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
+        if consumer.ends_late_jobs or not consumer.has_timed_out:  # Otherwise the oldest delivery is known to be late.
+            consumer.ended_with = outstanding.count
         if consumer.worker_id and not is_broken:
             self.reservations.forget(consumer)
         if consumer.worker_id and is_broken:
@@ -890,11 +938,19 @@ class DeliveryDispatcher:
     def _take_back(self, consumer: Consumer, spans: Sequence[Span], is_blamed: bool) -> None:
         """Requeue the deliveries of a consumer that disconnected without reporting which of them it saw.
 
-        If `is_blamed` is set, the oldest delivery counts as a failed attempt. That does not apply if a message was too
-        large for the consumer to receive.
+        If `is_blamed` is set, the oldest delivery counts as a failed attempt, or all are isolated. That does not apply
+        if a message was too large for the consumer to receive.
         """
         held = self._core.backing.held(spans)
         limit = consumer.receive_limit
+        spec = self._core.spec
+        is_unclear = is_blamed and consumer.ended_with > 1 and consumer.can_run_alone and spec.delivery_limit
+        if is_unclear and all(fits(max(run.sizes), limit) for run in held):
+            # A job that blocks its whole worker shows only at the timeout.
+            self.redelivery.suspected(
+                spans, spec.ack_timeout_ms / 1000 + 2 * REPORT_SECONDS if consumer.has_timed_out else 0.0
+            )
+            return
         # Applications take deliveries in order, so it is the oldest, unless one has broken the stream.
         suspect = next((run for run in held if not fits(max(run.sizes), limit)), held[0])
         at = next((at for at, size in enumerate(suspect.sizes) if not fits(size, limit)), 0)
@@ -908,6 +964,7 @@ class DeliveryDispatcher:
         elif not is_blamed:
             self.redelivery.uncertain([blamed.span])
         else:
+            self.redelivery.isolation.renew(blamed.span)
             # With a lifted limit, RabbitMQ sends only those messages to the back that a consumer requeues.
             stays_in_front = consumer.backoff or self._core.spec.lifts_delivery_limit
             front = inf if stays_in_front else self._front_redeliveries(consumer)
@@ -927,16 +984,16 @@ class DeliveryDispatcher:
         if self._keys and (at := self._keys.review_at) is not None and at <= core.clock.monotonic():
             late = True
             self._keys.review()
-        while (seconds := self._timeout_in()) is not None and seconds <= 0:
-            consumer = next(iter(self._oldest))
+        now = core.clock.monotonic()
+        while (timeout := self._next_timeout()) and (consumer := timeout[1]) and timeout[0] <= now:
             if consumer.forwarding:
                 self._oldest[consumer] = core.clock.monotonic()
                 self._oldest.move_to_end(consumer)
                 continue
             late = True
             consumer.resuming = False
-            core.counters.timed_out += 1
-            log.warning("acknowledgement timed out", queue=core.spec.name, consumer=consumer.name, peer=consumer.peer)
+            consumer.has_timed_out = True
+            self._note_timeout(consumer, consumer.outstanding.spans[0])
             problem = (
                 f"delivery {consumer.outstanding.oldest} was not settled within {core.spec.ack_timeout_ms / 1000:g} s: "
                 f"settle sooner, or raise spec.ackTimeout of queue {core.spec.name}"
@@ -946,24 +1003,51 @@ class DeliveryDispatcher:
         if self.redelivery.release(core.clock.monotonic()) or late:
             self.serve()
 
+    def _note_timeout(self, consumer: Consumer, span: Span) -> None:
+        """Count and log that the first message in `span`, which is still unacknowledged, has exceeded `ackTimeout`."""
+        core = self._core
+        core.counters.timed_out += 1
+        self._timeouts += 1
+        (message,) = core.backing.held([span._replace(count=1)])
+        log.warning(
+            "acknowledgement timed out",
+            queue=core.spec.name,
+            position=core.backing.position(span),
+            message_id=pb.Message.FromString(message.contents[0]).message_id if message.contents else None,
+            consumer=consumer.name,
+            peer=consumer.peer,
+        )
+
     def due_in(self) -> float | None:
         """Return the seconds until `run_timers` should be called, or None if it need not."""
         reviews = (self._review_at, self._keys.review_at if self._keys else None, self.reservations.due_at)
         now = self._core.clock.monotonic()
-        times = (self.redelivery.due_in(), self._timeout_in(), *(at - now for at in reviews if at is not None))
+        timeout = self._next_timeout()
+        times = (
+            self.redelivery.due_in(),
+            timeout[0] - now if timeout else None,
+            *(at - now for at in reviews if at is not None),
+        )
         return min((seconds for seconds in times if seconds is not None), default=None)
 
-    def _timeout_in(self) -> float | None:
-        """Return the seconds until the earliest time at which a consumer could exceed `ackTimeout`, or None.
+    def _next_timeout(self) -> tuple[float, Consumer | None] | None:
+        """Return the earliest monotonic time at which a consumer could exceed `ackTimeout`, and that consumer.
 
-        If no delivery is unsettled, the result is the full timeout. A timer is thus already running when the next
-        delivery is made.
+        The time is at most the full timeout away, and may have no consumer. A timer is thus already running when the
+        next delivery is made. The result is None if no timer is needed.
         """
         timeout = self._core.spec.ack_timeout_ms / 1000
         if not (timeout and (len(self.consumers) or self.holders)):
             return None
         now = self._core.clock.monotonic()
-        return next(iter(self._oldest.values()), now) + timeout - now
+        earliest: tuple[float, Consumer | None] = now + timeout, None
+        for consumer, since in self._oldest.items():
+            is_reporting = consumer.ends_late_jobs and since + timeout <= now
+            if (at := since + timeout + REPORT_SECONDS * is_reporting) < earliest[0]:
+                earliest = at, consumer
+            if not is_reporting:
+                break
+        return earliest
 
 
 def _may_be_busy(consumer: Consumer) -> bool:

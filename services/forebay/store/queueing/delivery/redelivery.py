@@ -5,9 +5,9 @@ merely prefetched could reach the limit. The methods differ in how they count:
 
 - `failed` and `postpone`: the application saw the message and did not finish it. The delivery counts.
 - `unseen`: the message never reached the application. The delivery does not count.
-- `uncertain` and `too_large`: a first delivery counts, so that the next consumer sees the message as redelivered. In a
-  queue with a delivery limit, later deliveries do not count, and with a limit of 1 neither does the first. The count
-  thus never reaches the limit this way.
+- `uncertain`, `suspected` and `too_large`: a first delivery counts, so that the next consumer sees the message as
+  redelivered. In a queue with a delivery limit, later deliveries do not count, and with a limit of 1 neither does the
+  first. The count thus never reaches the limit this way.
 
 The first of these cases that applies decides where a failed message goes:
 
@@ -34,6 +34,7 @@ from forebay.store.backing.run import Run, Span
 from forebay.store.queueing.dead_letters import deaths
 from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.backoff import MAX_DOUBLINGS, Backoff, backoff_seconds
+from forebay.store.queueing.delivery.isolation import Isolation
 from forebay.store.queueing.delivery.oversized import OversizedMessages
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.spec import QueueSpec
@@ -80,9 +81,9 @@ class Redelivery:
         The `is_delivering` function returns whether the queue can deliver other messages now. It is used to decide
         whether retries should wait for those messages.
         """
-        self.delayed = 0
-        """Number of messages that are waiting for a delay to pass before they are requeued for redelivery."""
-        self.delayed_bytes = 0
+        self._delayed = 0
+        self._delayed_bytes = 0
+        self.isolation = Isolation(core)
         self.failures = 0
         """Number of times that deliveries have failed."""
         self.oversized = OversizedMessages()
@@ -115,6 +116,16 @@ class Redelivery:
         It is a heap of (due time, sequence range, bytes).
         """
         self.stored: StoredDelays | None = None
+
+    @property
+    def delayed(self) -> int:
+        """Number of messages that wait for a delay to pass, or for an empty consumer, before they are requeued."""
+        return self._delayed + len(self.isolation.waiting)
+
+    @property
+    def delayed_bytes(self) -> int:
+        """Total size of the `delayed` messages."""
+        return self._delayed_bytes + self.isolation.waiting_bytes
 
     def postpone(self, spans: Sequence[Span], delay_ms: int, done: Callable[[], None]) -> None:
         """Requeue failed messages after `delay_ms`, and store that delay on disk so that it survives a restart.
@@ -237,6 +248,12 @@ class Redelivery:
         self._count_uncertain(self._core.backing.held(spans), on_disk_only=False)
         self._requeue(spans)
 
+    def suspected(self, spans: Sequence[Span], at_least: float) -> None:
+        """Requeue the messages of a consumer that has died with several, as `uncertain` does, and isolate them."""
+        self.failures += 1
+        self.isolation.suspect(spans, at_least)
+        self.uncertain(spans)
+
     def too_large(self, message: Run, *, hold_back: bool) -> None:
         """Take back a message that is too large for the client to receive.
 
@@ -257,8 +274,8 @@ class Redelivery:
             self._requeue(self._end_hold(self.oversized.take(receive_limit)))
 
     def _end_hold(self, taken: dict[Span, int]) -> list[Span]:
-        self.delayed -= len(taken)
-        self.delayed_bytes -= sum(taken.values())
+        self._delayed -= len(taken)
+        self._delayed_bytes -= sum(taken.values())
         return list(taken)
 
     def prefetched(self, runs: Sequence[Run], *, is_exact: bool = False) -> None:
@@ -330,6 +347,8 @@ class Redelivery:
             times.append(max(now if self._yielding else self._backing_off[0][0], next_check))
         if self.oversized.sizes:
             times.append(self.oversized.next_due)
+        if (isolated_until := self.isolation.due_at) is not None:
+            times.append(isolated_until)
         if self._core.back.count and not len(self._core.backing):
             times.append(now)
         return min(times) - now if times else None
@@ -337,20 +356,21 @@ class Redelivery:
     def delayed_spans(self) -> list[Span]:
         """Return the ranges of all messages that are waiting to be requeued for redelivery.
 
-        They either wait for a delay to end, or were too large for a consumer.
+        They wait for a delay to end or for an empty consumer, or were too large for a consumer.
         """
         heaps = self._schedule, self._backing_off, self._yielding, self._postponed
         scheduled = [span for heap in heaps for _, span, _ in heap]
-        return [*scheduled, *self.oversized.sizes]
+        return [*scheduled, *self.oversized.sizes, *(span for span, _, _ in self.isolation.waiting.values())]
 
     def release(self, until: float) -> bool:
         """Requeue the messages that `take_delayed` finds due by the monotonic time `until`.
 
-        Return whether there were any.
+        Return whether there were any, or an isolation has ended.
         """
+        isolated_until = self.isolation.due_at
         spans = self.take_delayed(until)
         self._requeue(spans)
-        return bool(spans)
+        return bool(spans) or isolated_until != self.isolation.due_at
 
     def take_delayed(self, until: float) -> list[Span]:
         """Remove from the schedule, and return, the delayed messages that are due by the monotonic time `until`.
@@ -364,7 +384,9 @@ class Redelivery:
         oversized = self._end_hold(self.oversized.take_due(until)) if self.oversized.sizes else []
         scheduled = self._pop(self._schedule, until if self._core.spec.redelivery_delay_ms else inf)
         from_back = self._take_from_back(entirely=until == inf) if self._core.back.count else []
-        return scheduled + self._take_retries(until) + postponed + oversized + from_back
+        return (
+            scheduled + self._take_retries(until) + postponed + oversized + from_back + self.isolation.take_due(until)
+        )
 
     def _take_retries(self, until: float) -> list[Span]:
         if not (self._backing_off or self._yielding):
@@ -386,8 +408,8 @@ class Redelivery:
         spans = []
         while heap and heap[0][0] <= until:
             _, span, size = heapq.heappop(heap)
-            self.delayed -= span.count
-            self.delayed_bytes -= size
+            self._delayed -= span.count
+            self._delayed_bytes -= size
             spans.append(span)
         return spans
 
@@ -406,13 +428,15 @@ class Redelivery:
         return core.clock.monotonic() + min(lifetimes, default=inf)
 
     def _count_delayed(self, run: Run) -> None:
-        self.delayed += len(run)
-        self.delayed_bytes += run.size_bytes
+        self._delayed += len(run)
+        self._delayed_bytes += run.size_bytes
         self._core.request_lazy_commit()
         self._core.wake()
 
     def _dead_letter(self, run: Run) -> None:
         self._core.counters.delivery_limited += len(run)
+        if self.isolation.suspects:
+            self.isolation.clear([run.span])
         self._dead_letters.discard([run], deaths.DELIVERY_LIMIT)
 
     def _requeue(self, spans: Sequence[Span]) -> None:

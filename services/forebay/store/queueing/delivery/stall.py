@@ -16,6 +16,10 @@ FAILING = (
     "or set their backoff, a redelivery delay or a delivery limit so that later messages proceed"
 )
 NOT_TAKING = "its consumers take no messages: check that they read their streams and grant credit"
+STUCK = (
+    "its consumers are stuck, because they exceed ackTimeout and settle nothing: the Store's log names the jobs. "
+    "Fix the cause and restart the consumers, or raise ackTimeout"
+)
 HOLDING = (
     "its backlog grows, and its consumers have finished nothing for over a minute: check whether they are stuck. "
     "If one is a Shovel, fix its destination. If jobs take this long, set ackTimeout above the longest"
