@@ -46,7 +46,7 @@ def make_message(
         headers: Application headers, which headers exchanges match.
         ttl: Time to live in seconds. The queue's TTL also applies, and the shorter one wins.
         priority: Priority; 0 is the lowest.
-        transient: If true, the message is lost when the store restarts.
+        transient: If true, the message is lost when the store restarts, unless its queue stores every message.
         exchange: Exchange that routes the message. Default: `amq.topic`. With `""`, the routing key is the name of a
             queue.
         delay: Seconds for which the store holds the message before it routes it; at most 10 years.
