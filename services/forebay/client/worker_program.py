@@ -18,6 +18,7 @@ from forebay.client.store.worker import ForcedExit, Handler, Worker, is_async
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
 from forebay.runtime.arguments import Directory, Seconds
 from forebay.runtime.grpc.process_checks import check_native_threads
+from forebay.util.library_log import LibraryLogger
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
 EXIT_SECONDS = 2.0
@@ -25,6 +26,8 @@ EXIT_SECONDS = 2.0
 
 Without this limit, Python would keep waiting for any threads that a message handler has started.
 """
+
+log = LibraryLogger(__name__)
 
 
 def run_worker(
@@ -69,6 +72,7 @@ def run_worker(
 
     Raises:
         ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
+        ClientError: Too many handlers are still running after the queue's `ackTimeout`.
         SystemExit: Ctrl-C interrupted the shutdown. The jobs return to the queue, and the process ends within two
             seconds.
     """
@@ -97,7 +101,7 @@ def run_worker(
         ack_frees_key=ack_frees_key,
     )
     with _stopped_by_signals(worker):
-        error = asyncio.run(_run(store, worker)) if is_async(handler) else _run_in_background(store, worker)
+        error = _run_on_own_loop(store, worker) if is_async(handler) else _run_in_background(store, worker)
     if error is not None:
         raise error
 
@@ -125,6 +129,32 @@ async def _run(store: Store, worker: Worker) -> SystemExit | KeyboardInterrupt |
     finally:
         polling.cancel()
     return None
+
+
+def _run_on_own_loop(store: Store, worker: Worker) -> SystemExit | KeyboardInterrupt | None:
+    """Run the worker on a new event loop, and end the process if a handler that has timed out keeps that loop open.
+
+    Closing a loop waits for its tasks, and for the threads of `asyncio.to_thread`, which a cancellation does not end.
+    """
+
+    def give_up() -> None:
+        log.error("ending the process, because handlers that have exceeded ackTimeout are still running")
+        os._exit(1)
+
+    deadline = threading.Timer(EXIT_SECONDS, give_up)
+    deadline.daemon = True
+
+    async def run() -> SystemExit | KeyboardInterrupt | None:
+        try:
+            return await _run(store, worker)
+        finally:
+            if worker._has_had_late_jobs:
+                deadline.start()
+
+    try:
+        return asyncio.run(run())
+    finally:
+        deadline.cancel()
 
 
 async def _poll_signals() -> None:

@@ -4,8 +4,11 @@ A returned awaitable is either awaited or refused with an error.
 """
 
 import asyncio
+import dis
+import inspect
+import sys
 from collections.abc import Coroutine
-from inspect import getargvalues, isawaitable
+from inspect import isawaitable
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
@@ -54,28 +57,21 @@ def refuse_awaitable(name: str, result: object, remedy: str) -> None:
         raise TypeError(f"{name} returned a {type(result).__name__}, which cannot be awaited: {remedy}")
 
 
-def is_generator_call(result: object, message: object) -> bool:
-    """Return whether `result` is a generator that has `message` as one of its arguments.
-
-    This detects a message handler that contains `yield`, whose body does not run when it is called.
-    """
-    if isinstance(result, GeneratorType) and not isawaitable(result):
-        frame = result.gi_frame
-    elif isinstance(result, AsyncGeneratorType):
-        frame = result.ag_frame
-    else:
+def is_unstarted_generator(result: object) -> bool:
+    """Return whether `result` is a generator, async or not, of which no line has run."""
+    if isinstance(result, GeneratorType):
+        return not isawaitable(result) and inspect.getgeneratorstate(result) == inspect.GEN_CREATED
+    if not isinstance(result, AsyncGeneratorType) or result.ag_frame is None:
         return False
-    if frame is None:  # It has finished.
-        return False
-    names, rest, _, values = getargvalues(frame)
-    arguments = [*map(values.get, names), *values.get(rest or "", ())]
-    return any(argument is message for argument in arguments)
+    if sys.version_info >= (3, 12):
+        return inspect.getasyncgenstate(result) == inspect.AGEN_CREATED
+    return result.ag_code.co_code[result.ag_frame.f_lasti] == dis.opmap["RETURN_GENERATOR"]
 
 
-def refuse_generator(result: object, message: object) -> None:
-    """Raise `TypeError` if `result` shows that a message handler is a generator function, whose body never runs.
-
-    A handler may still return some other generator, which is ignored like any return value.
-    """
-    if is_generator_call(result, message):
-        raise TypeError("the handler returned a generator, which is never run: remove `yield` from the function")
+def refuse_generator(result: object) -> None:
+    """Raise `TypeError` if a message handler has returned a generator that has not started, and so has done no work."""
+    if is_unstarted_generator(result):
+        raise TypeError(
+            "the handler returned a generator, which is never run: remove `yield` from the function, iterate over "
+            "the generator, or return nothing"
+        )

@@ -83,22 +83,24 @@ async def async_generator(*_):
     yield
 
 
+OTHER_GENERATORS = [lambda *_: generator(), lambda *_: (letter for letter in "ab")]
+"""Handlers that return a generator which has not got the message."""
+
+
 @pytest.mark.parametrize(("on_error", "failure"), [("reject", DroppedError), ("stop", OutcomeUnknownError)])
 async def test_router_confirms_nothing_for_a_generator(process, caplog, on_error, failure):
     sender = await process.thread("sender")
-    for number, handler in enumerate([generator, async_generator, in_async_wrapper(generator)]):
+    for number, handler in enumerate([generator, async_generator, in_async_wrapper(generator), *OTHER_GENERATORS]):
         caplog.clear()
         await process.thread(f"lazy{number}", handler, on_error=on_error)
         with pytest.raises(failure):
             await sender.send_confirmed(f"lazy{number}", "charge")
         assert "TypeError: the handler returned a generator, which is never run: remove `yield`" in caplog.text
-    await process.thread("expression", lambda _, message: (message for _ in "ab"))
-    await sender.send_confirmed("expression", "charge")
-    await process.thread("other", lambda _, message: generator(message.body))
-    await sender.send_confirmed("other", "charge")
 
 
-@pytest.mark.parametrize("handler", [in_lambda(generator), in_lambda(async_generator), in_async_wrapper(generator)])
+@pytest.mark.parametrize(
+    "handler", [in_lambda(generator), in_lambda(async_generator), in_async_wrapper(generator), *OTHER_GENERATORS]
+)
 async def test_worker_acknowledges_nothing_for_a_generator(shared_store, broker, caplog, handler):
     broker.publish_many([make_message("jobs", b"17")] * 5)
     async with Store.connect(shared_store.address) as store, store.worker("jobs", handler, prefetch=5):
@@ -106,10 +108,11 @@ async def test_worker_acknowledges_nothing_for_a_generator(shared_store, broker,
     assert broker.purge("jobs") == 5
 
 
-async def test_worker_ignores_a_generator_that_is_only_the_result_of_its_handler(shared_store, broker):
+async def test_worker_ignores_a_generator_that_has_started(shared_store, broker):
     def handle(job):
         handled.append(job.body)
-        return generator(job.body)
+        next(rows := generator(job.body))
+        return rows
 
     handled = []
     broker.publish("jobs", b"17")

@@ -332,7 +332,7 @@ async def test_forced_exit_within_the_shutdown_abandons_the_job(store, monkeypat
 
     async def handle(_job):
         worker.stop()
-        monkeypatch.setattr(worker_module, "asyncio", Mock(wraps=asyncio, wait=interrupt))
+        monkeypatch.setattr(worker_module, "asyncio", Mock(wraps=asyncio, timeout=interrupt))
         with suppress(asyncio.CancelledError):
             await asyncio.Event().wait()
 

@@ -40,6 +40,9 @@ class HandlerRun(Protocol):
     def finish(self) -> None:
         """Record that the worker's handler has finished processing the delivery."""
 
+    def time_out(self) -> None:
+        """Requeue the delivery, because its handler has exceeded the queue's `ackTimeout`."""
+
 
 class SettlementBuffer:
     """Buffers a Consume stream's acks, requeues, rejections and flow-control credit for the next request.
@@ -81,7 +84,7 @@ class SettlementBuffer:
         self._rejected: list[int] = []
         self._released: list[int] = []
         self._delayed_requeues: list[pb.Settlement] = []
-        """The buffered requeues that have a delay.
+        """The buffered requeues that have a delay, or report a timeout.
 
         Each is sent as a separate entry, whereas ordinary requeues of consecutive deliveries are merged into a range.
         """
@@ -120,6 +123,12 @@ class SettlementBuffer:
             self._delayed_requeues.append(requeue)
         else:
             self._requeued.append(number)
+        self._count()
+
+    def time_out(self, number: int) -> None:
+        """Buffer the requeue of a job that has exceeded the queue's `ackTimeout`."""
+        requeue = pb.Settlement(first=number, count=1, disposition=pb.DISPOSITION_REQUEUE, timed_out=True)
+        self._delayed_requeues.append(requeue)
         self._count()
 
     def reject(self, number: int) -> None:
@@ -282,7 +291,7 @@ class Delivery:
     remembers such a late result, and applies it when the Store gives the message back to that worker.
     """
 
-    __slots__ = ("_delivery", "_job", "_replies", "_settlements", "_was_told_lost")
+    __slots__ = ("_delivery", "_has_timed_out", "_job", "_replies", "_settlements", "_was_told_lost")
 
     def __init__(self, delivery: pb.Delivery, settlements: Settlements | None) -> None:
         """Wrap a received protobuf delivery.
@@ -295,6 +304,7 @@ class Delivery:
         self._replies: list[pb.Message] | None = None
         """The replies that the worker sends once the handler has returned, or None outside a worker."""
         self._job: HandlerRun | None = None
+        self._has_timed_out = False
         self._was_told_lost = False
         """The value that the `lost` property had when the handler last read it.
 
@@ -389,9 +399,10 @@ class Delivery:
 
         In a `Worker`, this stays False while the Store keeps the message reserved for that worker. It also becomes
         False again if the worker gets the message back. If a handler last read True here, and returns without calling
-        `ack`, `requeue` or `reject`, the worker assumes that it gave up, and requeues the message.
+        `ack`, `requeue` or `reject`, the worker assumes that it gave up, and requeues the message. It stays True
+        once the job has exceeded the queue's `ackTimeout`.
         """
-        self._was_told_lost = self._is_lost()
+        self._was_told_lost = self._has_timed_out or self._is_lost()
         return self._was_told_lost
 
     def _is_lost(self) -> bool:
@@ -486,6 +497,15 @@ class Delivery:
         else:
             self._finish_with_ack()
 
+    def _time_out(self) -> bool:
+        """Requeue a worker's job although its handler still runs. Return False if the handler has settled it."""
+        if self.settled or not self._job:
+            return False
+        self._has_timed_out = True
+        self._settlements = None
+        self._job.time_out()
+        return True
+
     def _finish_with_ack(self) -> None:
         self._finish()
         self.ack()
@@ -548,6 +568,14 @@ class ThreadSafeDelivery(Delivery):
         except IndexError:
             step = Delivery._finish
         self._inbox.post(step, self._original)
+
+    def _time_out(self) -> bool:
+        try:
+            delivery = self._unsettled.pop()
+        except IndexError:
+            return False
+        self._has_timed_out = True
+        return delivery._time_out()
 
     def _settle(self, action: Callable[[Delivery], None]) -> None:
         try:

@@ -5,9 +5,10 @@ import inspect
 from collections import deque
 from collections.abc import Callable
 from contextvars import copy_context
+from time import monotonic
 
 from forebay.client.store.delivery import Delivery
-from forebay.util.callbacks import is_generator_call
+from forebay.util.callbacks import is_unstarted_generator
 
 SERIES_SECONDS = 0.005
 """Seconds for which a worker's handler thread may process one message after another on its own.
@@ -32,6 +33,10 @@ class JobSeries:
         """
         self.job = job
         """The delivery that the handler is currently processing."""
+        self.started_at = monotonic()
+        """The monotonic time at which the handler was called with `job`."""
+        self.is_in_thread = False
+        """Whether the handler is running in a thread, where it cannot be cancelled."""
         self._handler = handler
         self._take = take
         self._finished: deque[Delivery] = deque()
@@ -66,10 +71,11 @@ class JobSeries:
         context = copy_context()
         while True:
             result = context.copy().run(self._handler, self.job)
-            needs_loop = self.job._replies or (result is not None and _is_unfinished(result, self.job))
+            needs_loop = self.job._replies or (result is not None and _is_unfinished(result))
             if needs_loop or self._timer is None or (following := self._take()) is None:
                 return result
             self._finished.append(self.job)
+            self.started_at = monotonic()
             self.job = following
             if self._timer is None:  # `close` may have missed the job above.
                 self._acknowledge()
@@ -83,5 +89,5 @@ class JobSeries:
             job._complete()
 
 
-def _is_unfinished(result: object, job: Delivery) -> bool:
-    return inspect.isawaitable(result) or is_generator_call(result, job)
+def _is_unfinished(result: object) -> bool:
+    return inspect.isawaitable(result) or is_unstarted_generator(result)

@@ -4,6 +4,8 @@
 - If the handler raises, or permission to send its reply is denied, the message is requeued, since a retry may succeed.
   If it keeps failing and the Store would redeliver it at once, the worker pauses first.
 - If the reply is invalid, the message is rejected, because a retry would fail in the same way.
+- If the handler exceeds the queue's `ackTimeout`, the message is requeued at once, and the handler is cancelled or, in
+  a thread, abandoned. Its slot is free, and its result is ignored. Too many such handlers end the worker.
 - If the handler calls `sys.exit`, the message is requeued, and the worker ends after its other running handlers.
 - If the worker is cancelled or its `shutdown_timeout` passes, the messages in progress return to the queue. This
   applies even if a handler suppresses its cancellation, because it may not have done its work.
@@ -18,16 +20,17 @@ from time import monotonic
 from types import TracebackType
 from typing import Self
 
-from forebay.client.errors import ClosedError, InvalidMessageError
+from forebay.client.errors import ClientError, ClosedError, InvalidMessageError
 from forebay.client.inbox import Inbox
 from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.handler_threads import HandlerThreads
+from forebay.client.store.job_deadlines import JobDeadlines
 from forebay.client.store.job_series import JobSeries
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.ending import EndSignal
 from forebay.runtime.grpc.cancellation import is_cancelled
-from forebay.util.callbacks import awaited, refuse_generator
+from forebay.util.callbacks import awaited, discard, refuse_generator
 from forebay.util.cancellation import without_repeated_cancellation
 from forebay.util.library_log import LibraryLogger
 
@@ -42,6 +45,10 @@ The pause applies after `QUICK_RETRIES` earlier deliveries, unless the Store its
 """
 SETTLE_SECONDS = 30.0
 """Seconds for which a stopping worker tries to send its last acknowledgements. This is enough for a failover."""
+MAX_ABANDONED = 10
+"""Number of handlers that may still run after their `ackTimeout`, unless the worker's concurrency is higher."""
+CLEANUP_SECONDS = 1.0
+"""Seconds for which an ending worker waits for the handlers that it has cancelled at their `ackTimeout`."""
 
 log = LibraryLogger(__name__)
 
@@ -56,6 +63,9 @@ class Worker:
     A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has acked,
     requeued or rejected it itself. A failed message is retried after a growing delay, while later messages proceed,
     unless the queue's settings say otherwise. With `strict_order`, it is retried first instead.
+
+    A job that exceeds the queue's `ackTimeout` fails. An async handler is cancelled, and a thread is abandoned. The
+    worker ends with a `ClientError` once more than ten such handlers, and more than `concurrency`, are still running.
 
     If the connection breaks, running handlers continue. The Store reserves their messages for a few seconds, so they
     are not handled twice if the worker reconnects in time. `async with` runs the worker in the background, and stops it
@@ -87,6 +97,10 @@ class Worker:
         self._inbox: Inbox
         """Passes acks, requeues, rejections and results from the threads of non-async handlers to the event loop."""
         self._jobs: set[asyncio.Task[None]] = set()
+        self._deadlines = JobDeadlines(self._time_out)
+        self._late: set[asyncio.Task[None]] = set()
+        """The tasks of the handlers that still run after their `ackTimeout`. They are no longer in `_jobs`."""
+        self._has_had_late_jobs = False
         self._outlasted: set[asyncio.Task[None]] = set()
         """The handler tasks that were running when the program began to exit.
 
@@ -98,10 +112,7 @@ class Worker:
         self._stopped = False
         self._is_suspended = False
         self._exit: BaseException | None = None
-        """An exception such as `SystemExit` that a handler has raised to end the program.
-
-        The worker raises it again.
-        """
+        """The exception with which the worker ends after its running jobs, such as a handler's `SystemExit`."""
         self._loop: asyncio.AbstractEventLoop | None = None
         self._running: asyncio.Task[object] | None = None
         self._earlier_cancellations = 0
@@ -141,6 +152,7 @@ class Worker:
         Raises:
             ServiceError: The queue does not exist, access is denied, or the store stayed unavailable. The running jobs
                 are finished first.
+            ClientError: Too many handlers are still running after the queue's `ackTimeout`.
         """
         if self._loop is not None:
             raise ClosedError("a worker runs only once: create another")
@@ -158,6 +170,7 @@ class Worker:
             self._end_signal.set()
 
     async def _consume(self) -> None:
+        self._consumer._follow_ack_timeout(self._deadlines.set_timeout)
         async with self._consumer:
             try:
                 await self._work()
@@ -188,8 +201,17 @@ class Worker:
         taking new messages.
         """
         self._outlasted = set(self._jobs)
-        if self._jobs:
-            await asyncio.wait(self._outlasted, timeout=seconds)
+        await self._wait_for_jobs(seconds)
+
+    async def _wait_for_jobs(self, seconds: float | None) -> None:
+        """Wait up to `seconds` until the jobs that are running now have ended or timed out."""
+        jobs = list(self._jobs)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                for job in jobs:
+                    while job in self._jobs:
+                        self._wakeup.clear()
+                        await self._wakeup.wait()
 
     async def _suspend(self, seconds: float) -> None:
         """Stop starting message handlers, and wait up to `seconds` for the running ones.
@@ -198,8 +220,7 @@ class Worker:
         """
         self._is_suspended = True
         try:
-            if self._jobs:
-                await asyncio.wait(self._jobs, timeout=seconds)
+            await self._wait_for_jobs(seconds)
         finally:
             self._inbox.hold()
 
@@ -214,6 +235,7 @@ class Worker:
     async def _abandon(self) -> None:
         """Cancel the running handlers' tasks and wait for them. Any results that they still produce are ignored."""
         self._ended = True
+        self._deadlines.close()
         for job in self._jobs:
             job.cancel()
         await asyncio.wait(self._jobs)
@@ -242,8 +264,10 @@ class Worker:
                 if self._stopped:
                     self._consumer._deliveries.append(delivery)  # It returns to the queue like the others there.
                     return
-            job = asyncio.ensure_future(self._run_job(delivery))
+            series = JobSeries(self._as_job(delivery), self._handler, self._take_job)
+            job = asyncio.ensure_future(self._run_job(series))
             self._jobs.add(job)
+            self._deadlines.add(job, series)
             job.add_done_callback(self._job_ended)
             # If the handler never awaits, this runs it to its end, and its acknowledgement leaves before the next.
             await asyncio.sleep(0)
@@ -260,7 +284,36 @@ class Worker:
 
     def _job_ended(self, job: "asyncio.Task[None]") -> None:
         self._jobs.discard(job)
+        self._late.discard(job)
+        self._deadlines.remove(job)
         self._wakeup.set()
+
+    def _time_out(self, task: "asyncio.Task[None]", series: JobSeries, seconds: float) -> None:
+        """Fail a job that has run for the `ackTimeout`, and free its slot, unless its handler has settled it."""
+        series.close()
+        job = series.job
+        if task.done() or not job._time_out():
+            return
+        queue = self._consumer._start.queue
+        log.error(
+            f"the job has exceeded ackTimeout, so its handler is {'abandoned' if series.is_in_thread else 'cancelled'}",
+            queue=queue,
+            position=job.position,
+            message_id=job.message_id,
+            deliveries=job.deliveries,
+            seconds=seconds,
+        )
+        if not series.is_in_thread:
+            task.cancel()
+        self._job_ended(task)
+        self._late.add(task)
+        self._has_had_late_jobs = True
+        if len(self._late) > max(MAX_ABANDONED, self._concurrency):
+            self._exit = self._exit or ClientError(
+                f"{len(self._late)} handlers are still running after the ackTimeout of queue {queue}: restart the "
+                "program, and give the handler's calls a timeout or raise ackTimeout"
+            )
+            self.stop()
 
     async def _work(self) -> None:
         """Run jobs until the worker stops or fails, and then wait for those that are still running.
@@ -279,8 +332,7 @@ class Worker:
 
     async def _finish_jobs(self) -> None:
         began = monotonic()
-        if self._jobs:
-            await asyncio.wait(self._jobs, timeout=self._shutdown_timeout)
+        await self._wait_for_jobs(self._shutdown_timeout)
         left = inf if self._shutdown_timeout is None else began + self._shutdown_timeout - monotonic()
         if not self._jobs:
             with suppress(TimeoutError):
@@ -288,11 +340,16 @@ class Worker:
                     await self._consumer._settle_jobs()
 
     async def _cancel_jobs(self) -> None:
+        self._deadlines.close()
         if self._threads:
             self._threads.close()
+            for task in self._late:
+                task.cancel()
         if self._jobs:
             log.warning("stopping before all jobs have finished; they return to the queue", jobs=len(self._jobs))
             await self._abandon()
+        if self._late:
+            await asyncio.wait(self._late, timeout=CLEANUP_SECONDS)
 
     def _as_job(self, delivery: Delivery) -> Delivery:
         if run := delivery._job:
@@ -306,14 +363,17 @@ class Worker:
         delivery = None if self._is_suspended or self._outlasted else self._consumer._take()
         return delivery and self._as_job(delivery)
 
-    async def _run_job(self, delivery: Delivery) -> None:
-        series = JobSeries(self._as_job(delivery), self._handler, self._take_job)
+    def _is_ignored(self, series: JobSeries) -> bool:
+        """Return whether the result of the current task's handler no longer counts."""
+        return series.job._has_timed_out or (self._abandoned and is_cancelled())
+
+    async def _run_job(self, series: JobSeries) -> None:
         has_succeeded = False
         try:
             await self._handle(series)
             has_succeeded = True
         except (Exception, asyncio.CancelledError):
-            if self._abandoned and is_cancelled():
+            if self._is_ignored(series):
                 return
             job = series.job
             log.exception("the handler failed", address=job.address, position=job.position, deliveries=job.deliveries)
@@ -324,7 +384,7 @@ class Worker:
             self._exit = error
             self.stop()
         # A handler that has swallowed its cancellation may not have done its job.
-        if not (self._abandoned and is_cancelled()):
+        if not self._is_ignored(series):
             series.job._complete(has_failed=not has_succeeded)
         if self._threads:
             await asyncio.sleep(0)  # The settlements are a callback on the loop, which must run before `close`.
@@ -334,16 +394,21 @@ class Worker:
         if self._threads:
             if self._consumer._deliveries and self._consumer._start.prefetch > self._concurrency:
                 series.open()
+            series.is_in_thread = True
             try:
                 result = await self._threads.run(series.run, self._inbox)
             finally:
+                series.is_in_thread = False
                 series.close()
+            if series.job._has_timed_out:
+                discard(result)
+                return
         else:
             result = self._handler(series.job)
         if result is not None:
-            refuse_generator(await awaited(result), series.job)
+            refuse_generator(await awaited(result))
         replies, series.job._replies = series.job._replies, None
-        if replies and self._send_reply and not (self._abandoned and is_cancelled()):
+        if replies and self._send_reply and not self._is_ignored(series):
             try:
                 for reply in replies:
                     await self._send_reply(reply)

@@ -21,6 +21,8 @@ class WorkerJobs:
         self, deliveries: DeliveryBuffer, sender: SettlementSender, now: Callable[[], float], *, ack_frees_key: bool
     ) -> None:
         self.tracker = JobTracker(now, deliveries.append, ack_frees_key=ack_frees_key)
+        self.on_ack_timeout: Callable[[float], None] | None = None
+        """Receives the queue's `ackTimeout` in seconds, or 0. Whoever sets it must end the jobs that exceed it."""
         self._deliveries = deliveries
         self._sender = sender
         self._may_redial = True
@@ -36,6 +38,7 @@ class WorkerJobs:
         The request also lists the messages that were being handled when the previous stream broke.
         """
         start.worker.CopyFrom(self.tracker.name_jobs())
+        start.worker.ends_late_jobs = self.on_ack_timeout is not None
 
     def update(self, response: pb.ConsumeResponse) -> None:
         """Update the state of a worker's jobs (handler runs) from a Consume response.
@@ -48,6 +51,8 @@ class WorkerJobs:
             self._sender.answered.set()
         if response.HasField("job_rules"):
             self.tracker.follow(response.job_rules)
+            if self.on_ack_timeout:
+                self.on_ack_timeout(response.job_rules.ack_timeout_ms / 1000)
         if response.settled:
             self.tracker.confirm(response.settled)
 

@@ -41,6 +41,9 @@ class OneMessage:
     def stop(self):
         self._stopped.set()
 
+    def _follow_ack_timeout(self, on_change):
+        pass
+
     async def _settle_jobs(self):
         pass
 
