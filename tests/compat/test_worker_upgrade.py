@@ -1,5 +1,7 @@
 """Today's worker on a Store of the last release, and through its upgrade."""
 
+import asyncio
+
 import pytest
 
 from compat.upgraded_server import UpgradedServer
@@ -41,3 +43,28 @@ async def test_jobs_outlast_a_cut_and_the_upgrade_of_their_store(tmp_path, code_
     finally:
         await pods.close()
     assert len(handler.jobs) == 3
+
+
+async def test_hung_job_is_cancelled_on_a_store_of_the_last_release(tmp_path, code_of):
+    async def handle(job):
+        try:
+            if job.body == b"hang":
+                await asyncio.Event().wait()
+        finally:
+            ended.append(job.body)
+
+    ended, pods = [], StorePods(tmp_path, mirrors=1, server=UpgradedServer)
+    old, _ = pods.pods.values()
+    old.code = code_of(LAST_RELEASE)
+    pods.queue("jobs", ackTimeout="1s", deliveryLimit=2)
+    try:
+        await pods.start()
+        await pods.wait_in_sync()
+        assert pods.primary is old
+        async with old.client() as store, store.worker("jobs", handle):
+            await store.publish("jobs", "hang")
+            await store.publish("jobs", "fine")
+            await eventually(lambda: sorted(ended) == [b"fine", b"hang", b"hang"], within=30)
+            await until_empty(store)
+    finally:
+        await pods.close()

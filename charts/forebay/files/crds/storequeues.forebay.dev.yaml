@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:4c504621842066223f6f569a228675f7a7551df34e5c785d88389d9fa76f5757
+    forebay.dev/checksum: sha256:00ad7b6d4949cc100b4f5c760b3f5365cb15f19d0f74a6602cbd51318cc1d43f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -286,7 +286,8 @@ spec:
                 maximum: 65535
               ackTimeout:
                 description: 'Time that a consumer has to acknowledge, requeue or reject its oldest delivery. After that time,
-                  the consumer is disconnected and its messages return to the queue. Default: no timeout.'
+                  the consumer is disconnected and its messages return to the queue. A Python worker instead ends only the
+                  late job. Default: no timeout.'
                 type: string
                 minLength: 2
                 maxLength: 40

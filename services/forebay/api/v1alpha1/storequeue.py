@@ -189,7 +189,8 @@ class StoreQueueSpec(Model):
     ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
     """Time that a consumer has to acknowledge, requeue or reject its oldest delivery.
 
-    After that time, the consumer is disconnected and its messages return to the queue. Default: no timeout.
+    After that time, the consumer is disconnected and its messages return to the queue. A Python worker instead ends
+    only the late job. Default: no timeout.
     """
     redelivery: Redelivery | None = None
     """Growing delay before a message is delivered again, after it was requeued or its consumer failed.
