@@ -151,7 +151,10 @@ async def test_policies_are_reported_apart_from_the_arguments_and_survive_an_exp
     assert (queue["policy"], queue["operator_policy"]) == ("cap", "hard")
     assert (queue["arguments"], queue["effective_policy_definition"]) == ({"x-message-ttl": 1000}, {"max-length": 5})
     _, policy = await get(store, "policies/%2F/cap")
-    assert (policy["apply-to"], policy["definition"]) == ("classic_queues", {"max-length": 9})
+    assert (policy["apply-to"], policy["definition"]) == (
+        "classic_queues",
+        {"max-length": 9, "overflow": "reject-publish"},
+    )
     _, export = await get(store, "definitions")
     assert export["policies"] == [policy]
     pattern = export["parameters"][0]["value"]["pattern"]

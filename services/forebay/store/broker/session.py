@@ -17,6 +17,7 @@ from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.arguments import describe
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.declared_queues import REFUSED_QUEUE
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.records import Forwarding
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
@@ -28,8 +29,6 @@ if TYPE_CHECKING:
     from forebay.store.broker.declared_queues import DeclaredQueue
 
 CONFIGURE, WRITE, READ = Permission.CONFIGURE, Permission.WRITE, Permission.READ
-REFUSED_QUEUE = "amq.mqtt.refused"
-"""The queue in which each virtual host keeps the messages that MQTT 3 clients were not allowed to publish."""
 RESERVED = "amq."
 
 
@@ -132,8 +131,8 @@ class Session:
         """Return a queue that the client may use."""
         if permission:
             self.check(permission, "queue", name)
-        if permission is READ and self.principal.restricted and split(name)[1] == REFUSED_QUEUE:
-            self._require_full_access(name, "refused MQTT messages")  # They have any topic.
+        if permission is READ:
+            self._guard_refused(name)
         declared = self.broker.queues.by_name.get(name)
         if declared and declared.owned is not None and declared.owned is not self._owned:
             raise _locked(name, "another connection owns it, so use another name")
@@ -167,6 +166,11 @@ class Session:
         if self.principal.restricted:
             return self.queue(name)
         return (name == DELAYED and self.broker.delayed.process) or self.broker.queue(name)
+
+    def _guard_refused(self, queue: str) -> None:
+        """Require full access to the queue of refused MQTT messages, which come from any device and have any topic."""
+        if self.principal.restricted and split(queue)[1] == REFUSED_QUEUE:
+            self._require_full_access(queue, "refused MQTT messages")
 
     def _require_full_access(self, queue: str, contents: str) -> None:
         if not self.principal.has_full_access(split(queue)[0]):
@@ -276,6 +280,7 @@ class Session:
     async def delete_queue(self, name: str, *, if_unused: bool = False, if_empty: bool = False) -> int:
         """Delete a declared queue, and return the number of its ready messages."""
         self.check(CONFIGURE, "queue", name)
+        self._guard_refused(name)
         queues = self.broker.queues
         if self.broker.has_queue(name):
             await self.broker.queue(name).catch_up()

@@ -42,7 +42,10 @@ class Policy:
     def definition(self) -> dict[str, object]:
         """The policy's settings under RabbitMQ's keys."""
         alternate = self.spec.alternate_exchange
-        return to_definition(self.settings) | ({} if alternate is None else {"alternate-exchange": alternate})
+        settings = self.settings
+        if "max_length" in settings or "max_bytes" in settings:  # To RabbitMQ, a limit alone means `drop-head`.
+            settings = {"overflow": "reject-publish"} | settings
+        return to_definition(settings) | ({} if alternate is None else {"alternate-exchange": alternate})
 
     @property
     def source(self) -> str:

@@ -109,10 +109,23 @@ async def test_shared_subscription_must_lie_within_the_topic_filters(store):
 async def test_refused_message_is_kept_where_only_a_user_with_full_access_can_read_it(store):
     store.user("app", {"read": ".*", "write": ".*"}, tags=["administrator"])
     store.user("device", {"mqtt": [{"publish": ["own/#"]}]})
-    store.user("reader", {"read": ".*", "topics": [{"exchange": "amq.topic", "read": "^own"}]})
+    store.user("reader", {"read": ".*", "configure": ".*", "topics": [{"exchange": "amq.topic", "read": "^own"}]})
     async with store.running():
         await publish(QOS_1, b"secret")(store, "device")
 
-        with pytest.raises(PermissionDeniedError, match="no access to refused MQTT messages: give it the tag"):
-            await store.call("Get", "reader", queue="amq.mqtt.refused")
+        for method in "Get", "Purge", "DeleteQueue":
+            with pytest.raises(PermissionDeniedError, match="no access to refused MQTT messages: give it the tag"):
+                await store.call(method, "reader", queue="amq.mqtt.refused")
         assert (await store.call("GetQueue", "app", queue="amq.mqtt.refused")).status.ready == 1
+
+
+@pytest.mark.parametrize("is_declared_first", [False, True])
+async def test_refused_messages_need_no_room_within_the_limit_of_queues(store, is_declared_first):
+    store.spec = {"virtualHosts": [{"name": "/", "limits": {"maxQueues": 1}}]}
+    store.user("device", {"mqtt": [{"publish": ["own/#"]}]})
+    async with store.running():
+        if is_declared_first:
+            await store.call("DeclareQueue", queue={"name": "jobs"})
+        await publish(QOS_1, b"kept")(store, "device")
+        await store.call("DeclareQueue", queue={"name": "jobs"})
+        assert await store.bodies("amq.mqtt.refused") == [b"kept"]

@@ -9,7 +9,7 @@ from typing import Any
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError
 from forebay.runtime.grpc.proto_wire import field_header, varint
-from forebay.store.broker.session import REFUSED_QUEUE
+from forebay.store.broker.declared_queues import REFUSED_QUEUE
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.budgets.intake import Intake
 from forebay.store.mqtt.backlogs.dispatcher import Dispatcher

@@ -12,8 +12,8 @@ from contextlib import suppress
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.store.broker.broker import Broker
+from forebay.store.broker.declared_queues import REFUSED_QUEUE
 from forebay.store.broker.queue import Queue
-from forebay.store.broker.session import REFUSED_QUEUE
 from forebay.store.broker.shared_publisher import OnConfirm
 from forebay.store.mqtt.connections.routes import Envelope
 from forebay.store.mqtt.wire.messages import ClientKey
