@@ -14,8 +14,8 @@ from forebay.client.store.delivery import SettlementBuffer
 from forebay.client.store.jobs import JobTracker
 from forebay.client.store.worker import Worker
 from forebay.pb.store.v1 import store_pb2 as pb
+from support.client.one_message import OneMessage
 from support.common.eventually import eventually
-from unit.client.store.test_worker_outcomes import OneMessage
 
 TIMEOUT = 0.2
 

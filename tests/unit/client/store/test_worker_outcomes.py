@@ -2,53 +2,17 @@
 
 import asyncio
 from contextlib import nullcontext, suppress
-from types import SimpleNamespace
 
 import pytest
 
 from forebay.client.errors import InvalidMessageError, PublishDeniedError
 from forebay.client.store import worker as worker_module
-from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.client.store.worker import QUICK_RETRIES, Worker
 from forebay.pb.store.v1 import store_pb2 as pb
+from support.client.one_message import OneMessage
 from support.common.fake_clock import settle
 
 ACK, REQUEUE, REJECT = (pb.DISPOSITION_ACK, 0), (pb.DISPOSITION_REQUEUE, 0), (pb.DISPOSITION_REJECT, 0)
-
-
-class OneMessage:
-    """A fake consumer that delivers one message, and records what is settled until it is closed."""
-
-    def __init__(self, deliveries=0, mode=pb.REQUEUE_MODE_UNSPECIFIED):
-        self._stream = SimpleNamespace(requeue_mode=mode)
-        self._deliveries = ()
-        self._earlier_deliveries = deliveries
-        self._buffer = SettlementBuffer(100, *[lambda *_: None] * 3)
-        self._stopped = asyncio.Event()
-        self.settled = None
-
-    async def __aenter__(self):
-        return self
-
-    async def __aexit__(self, *_):
-        request = self._buffer.take() or pb.ConsumeRequest()
-        self.settled = [(each.disposition, each.delay_ms) for each in request.settlements]
-
-    async def __aiter__(self):
-        yield Delivery(pb.Delivery(number=1, deliveries=self._earlier_deliveries), self._buffer)
-        await self._stopped.wait()
-
-    def stop(self):
-        self._stopped.set()
-
-    def _follow_ack_timeout(self, on_change):
-        pass
-
-    async def _settle_jobs(self):
-        pass
-
-    async def _wait_for_finished_jobs(self):
-        pass
 
 
 class Abort(BaseException):
