@@ -85,7 +85,7 @@ class Channel:
         """Close the channel once all messages published so far have been stored or refused."""
         self.consuming.stop()
         self.flush()
-        self.consuming.close()
+        self.consuming.close(is_orderly=True)
         await self.publishing.drain()
         self.close()
 

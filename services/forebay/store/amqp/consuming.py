@@ -186,11 +186,15 @@ class Consuming:
         for subscription in self.consumers.values():
             subscription.consumer.credit = 0
 
-    def close(self) -> None:
-        """Stop all consumers, and requeue the unacknowledged deliveries."""
+    def close(self, *, is_orderly: bool = False) -> None:
+        """Stop all consumers, and requeue the unacknowledged deliveries.
+
+        `is_orderly` says that the client has asked for this, so that no message is suspected of having killed it.
+        """
         self.stop()
         self._unused_prefetch.reset()
         for subscription in (*self.consumers.values(), *self._holders):
+            subscription.consumer.can_run_alone &= not is_orderly
             self._close(subscription)
         self.consumers.clear()
         self._count(0)

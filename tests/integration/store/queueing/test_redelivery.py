@@ -34,7 +34,7 @@ async def test_only_the_poison_message_reaches_the_delivery_limit(volatile, limi
 async def test_only_the_poison_message_reaches_the_delivery_limit_by_disconnects(volatile, limit):
     await volatile.open(queue("q", delivery_limit=limit, max_priority=1))
     await volatile.publish("q", *JOBS)
-    for expected in [JOBS, *[JOBS[:1]] * max(1, limit - 1)]:
+    for expected in [JOBS, *[JOBS[:1]] * limit]:
         tap = RecordingConsumer(volatile.hub, "q")
         assert await tap.bodies(len(expected)) == [each.message.body for each in tap.received] == expected
         tap.session.leave(None)

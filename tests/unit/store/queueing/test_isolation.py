@@ -44,7 +44,7 @@ async def test_only_the_job_that_kills_its_worker_reaches_the_limit(fleet, spec,
     worker = await fleet.begin("a1 b1 x1 c1 d1 e1 f1", 4, delivery_limit=limit, **spec)
     done, deaths = [], 0
     while len(done) < 6 or not counters(fleet).delivery_limited:
-        assert deaths <= max(2, limit)
+        assert deaths <= limit + 1
         if "x1" in running(worker):
             deaths += 1
             await kill(fleet, worker)
@@ -53,7 +53,7 @@ async def test_only_the_job_that_kills_its_worker_reaches_the_limit(fleet, spec,
             done += (names := running(worker)).split()
             assert names
             await finish(fleet, worker, names)
-    assert (done, deaths) == (["a1", "b1", "c1", "d1", "e1", "f1"], max(2, limit))
+    assert (done, deaths) == (["a1", "b1", "c1", "d1", "e1", "f1"], limit + 1)
     assert counters(fleet).delivery_limited == 1
 
 
@@ -202,3 +202,69 @@ async def test_queue_is_stalled_while_every_job_times_out(fleet):
     assert fleet.status("jobs").stall == STUCK
     await finish(fleet, worker, "d1")
     assert not fleet.status("jobs").stall
+
+
+async def test_queue_is_not_stalled_after_its_worker_has_stopped_normally(fleet):
+    worker = await with_timeout(fleet, "x1 a1 b1", delivery_limit=3)
+    worker.runs[0]._time_out()
+    await fleet.run()
+    worker.session.leave(0)
+    assert not fleet.status("jobs").stall
+
+
+@pytest.mark.parametrize("hangs", [False, True])
+async def test_timeout_starts_again_for_a_consumer_that_the_isolation_has_held_up(fleet, hangs):
+    await fleet.open(jobs(delivery_limit=1, ordering_key="", ack_timeout_ms=5000))
+    await fleet.send("a1 b1 c1")
+    dead = fleet.worker()
+    await dead.expect("a1 b1 c1")
+    dead.close()
+    batcher = await fleet.add(3)
+    await fleet.run(5)
+    await fleet.run(4)
+    assert (running(batcher), counters(fleet).timed_out) == ("a1 b1 c1", 0)
+    if not hangs:
+        await finish(fleet, batcher, "a1 b1 c1")
+    await fleet.run(1)
+    assert (counters(fleet).timed_out, counters(fleet).delivery_limited) == (hangs, hangs)
+
+
+@pytest.mark.parametrize("cause", ["death", "timeout"])
+@pytest.mark.parametrize("delay", [None, 1])
+async def test_interrupted_first_delivery_uses_no_attempt(fleet, cause, delay):
+    worker = await fleet.begin("x1 a1", delivery_limit=2, ack_timeout_ms=100_000)
+    await (kill(fleet, worker) if cause == "death" else fleet.run(100))
+    worker = await fleet.add(backoff=False)
+    await finish(fleet, worker, "x1")
+    for dead_letters in (0, 1):
+        [job] = worker.running
+        assert (job.body, job.deliveries) == (b"a1", 1)
+        job.requeue(delay=delay)
+        job._complete()
+        await fleet.run(1)
+        assert counters(fleet).delivery_limited == dead_letters
+    assert not fleet.jobs.live.dispatcher.redelivery.isolation.excused
+
+
+@pytest.mark.parametrize("reconnects", [False, True])
+async def test_death_is_not_charged_to_a_job_beside_an_abandoned_handler(fleet, reconnects):
+    worker = await with_timeout(fleet, "x1 a1", delivery_limit=1)
+    worker.runs[0]._time_out()
+    await fleet.run()
+    if reconnects:
+        await fleet.interrupt("cut")
+        await fleet.reconnect(worker)
+    await kill(fleet, worker)
+    worker = await fleet.add()
+    assert (running(worker), counters(fleet).delivery_limited) == ("a1", 1)
+    await kill(fleet, worker)
+    assert counters(fleet).delivery_limited == 2
+
+
+async def test_another_worker_is_drained_as_soon_as_the_first_has_left(fleet):
+    workers = await with_busy_workers(fleet, 2)
+    isolation = fleet.jobs.live.dispatcher.redelivery.isolation
+    [drained] = [worker for worker in workers if worker.session._consumer in isolation._drained]
+    [other] = [worker for worker in workers if worker is not drained]
+    drained.cut()
+    assert isolation._drained == {other.session._consumer}

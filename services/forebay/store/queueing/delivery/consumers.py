@@ -90,6 +90,7 @@ class Consumer:
         "exclusive",
         "failure",
         "forwarding",
+        "has_late_handlers",
         "has_timed_out",
         "immediate",
         "is_batch_pending",
@@ -115,6 +116,7 @@ class Consumer:
         "unreported",
         "unsettled",
         "wake",
+        "was_held_up",
         "worker_id",
     )
 
@@ -214,6 +216,8 @@ class Consumer:
         self.ended_with = 0  # Number of deliveries that may have caused its end.
         self.has_timed_out = False  # Whether it was dismissed for exceeding the `ackTimeout`.
         self.ends_late_jobs = False  # See `WorkerStart`.
+        self.has_late_handlers = False  # Whether the handler of a job that it reported as late may still run.
+        self.was_held_up = False  # Whether an isolation has kept messages from it since its `ackTimeout` started.
         self.worker_id = b""  # Empty unless it has asked for reservations.
         self.job_report: pb.JobReport | None = None  # What it has yet to learn about the jobs that it has named.
         self.awaits_commits = True

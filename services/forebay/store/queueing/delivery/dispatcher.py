@@ -8,7 +8,8 @@ When a consumer disconnects, this module decides which of its unsettled deliveri
   Later deliveries, and a batch that was not sent yet, have not.
 - Without `last_seen`, a delivery has failed if it was the only one. If there were several, and the queue has a delivery
   limit, none has, and `isolation.py` finds the cause. Otherwise the oldest has failed. That also applies to clients
-  that poll, and to AMQP consumers of a declared queue.
+  that poll, and to AMQP consumers that close in order or consume a declared queue. The delivery of a worker that has
+  reported a late job is never the only one, because that job's handler may still run.
 - The oldest delivery has not failed if some message exceeded the client's receive limit. That message broke the stream,
   and is skipped instead. Nor has it failed if the consumer was still working on messages from an earlier stream,
   because that attempt has already been counted.
@@ -19,7 +20,8 @@ Some consumers (workers) get time to reconnect, and the rules apply only after t
 
 A consumer that exceeds the `ackTimeout` is disconnected, and its oldest delivery has failed. A worker that ends late
 jobs itself gets time to report that, and otherwise counts as dead. A forwarding consumer has no such timeout, because
-it waits for its destination.
+it waits for its destination. Any other consumer that an isolation has held up may be waiting for a full batch, so the
+isolation ends instead, and the timeout starts again.
 """
 
 import asyncio
@@ -199,6 +201,8 @@ class DeliveryDispatcher:
         self._stall = StallDetector()
         self._timeouts = 0
         """Number of times that the `ackTimeout` was exceeded since a consumer last settled a delivery in time."""
+        self._has_dismissed_last = False
+        """Whether the queue has no consumers because the last one was dismissed for exceeding the `ackTimeout`."""
         self._uncertain_below: Sequence[int] = ()
 
     def restore(self, *, crashed: bool, epoch: int) -> None:
@@ -318,6 +322,7 @@ class DeliveryDispatcher:
         if consumer.no_ack:
             self.check_unordered(ordering_keys.NO_ACK)
         self.consumers.add(consumer)
+        self._has_dismissed_last = False
         consumer.can_run_alone |= not self._core.spec.declared
         consumer.can_run_alone &= not (consumer.no_ack or consumer.forwarding)
         consumer.uncertain_below = self._uncertain_below
@@ -332,6 +337,8 @@ class DeliveryDispatcher:
         It replaces the worker's earlier stream.
         """
         replaced = self.reservations.find_replaced(start)
+        if earlier := self.reservations.streams.get(start.id):
+            consumer.has_late_handlers = earlier.consumer.has_late_handlers
         if replaced:
             self.consumers.remove(replaced)  # The queue does not become unused.
             self._remove(replaced, None, is_broken=True)
@@ -433,7 +440,7 @@ class DeliveryDispatcher:
     @property
     def stall(self) -> str:
         """Why the queue makes no progress, with the remedy; empty unless it is stalled."""
-        if self._timeouts >= (REPEATED_FAILURES if self.consumers else 1) and self.deliverable:
+        if self._timeouts >= (1 if self._has_dismissed_last else REPEATED_FAILURES) and self.deliverable:
             return STUCK
         problem = self._stall.problem and self._stall.problem_at(self._finished)
         return self.problem if problem and self.limited else problem
@@ -528,6 +535,7 @@ class DeliveryDispatcher:
             is_held_up = reservations.streams and reservations.holds_up(consumer, ready, is_alone=len(consumers) == 1)
             if not is_held_up and (isolation.suspects or isolation.waiting):
                 is_held_up = self._waits_for_isolation(consumer)
+                consumer.was_held_up |= is_held_up
                 ready = self.deliverable
             if is_held_up:
                 consumers.served(consumer)
@@ -722,6 +730,7 @@ class DeliveryDispatcher:
             self._note_prefetched(consumer, runs if is_blameless else [runs[0].part(1, len(runs[0])), *runs[1:]])
         if not (consumer.outstanding.count or consumer.no_ack):
             self._oldest[consumer] = core.clock.monotonic()
+            consumer.was_held_up = False
         if self._keys:
             self._keys.note_delivery(consumer, total(runs))
             if self._uncertain_below or core.spec.delivery_limit == 1:
@@ -796,8 +805,7 @@ class DeliveryDispatcher:
         if not consumer.outstanding.count:
             self._oldest.pop(consumer, None)
         elif numbers.start < consumer.outstanding.oldest:
-            self._oldest[consumer] = core.clock.monotonic()
-            self._oldest.move_to_end(consumer)
+            self._restart_timeout(consumer)
         if self._keys:
             self._keys.note_settlement(consumer, numbers)
         self.consumers.refresh(consumer)
@@ -827,13 +835,20 @@ class DeliveryDispatcher:
             if waiter:
                 core.wait_lazily(waiter)
 
+    def _restart_timeout(self, consumer: Consumer) -> None:
+        self._oldest[consumer] = self._core.clock.monotonic()
+        self._oldest.move_to_end(consumer)
+        consumer.was_held_up = False
+
     def _note_outcome(self, consumer: Consumer, spans: Sequence[Span], disposition: int, *, timed_out: bool) -> None:
         if timed_out and disposition == pb.DISPOSITION_REQUEUE:
+            consumer.has_late_handlers = True
             self._note_timeout(consumer, spans[0])
         elif disposition != pb.DISPOSITION_RELEASE:
             self._timeouts = 0
-            if self.redelivery.isolation.suspects:
-                self.redelivery.isolation.clear(spans)
+            isolation = self.redelivery.isolation
+            if isolation.suspects or isolation.excused:
+                isolation.clear(spans, are_leaving=disposition != pb.DISPOSITION_REQUEUE)
 
     def _requeue(
         self, consumer: Consumer, spans: Sequence[Span], delay_ms: int, waiter: SettlementWaiter | None
@@ -880,6 +895,7 @@ class DeliveryDispatcher:
         self.serve()
 
     def _unlist(self, consumer: Consumer) -> None:
+        self.redelivery.isolation.forget(consumer)
         before = len(self.consumers)
         self.consumers.remove(consumer)
         if before and not len(self.consumers):
@@ -922,7 +938,7 @@ class DeliveryDispatcher:
         if last_seen is not None:
             redelivery.unseen(outstanding.take_from(last_seen + 1))
         if consumer.ends_late_jobs or not consumer.has_timed_out:  # Otherwise the oldest delivery is known to be late.
-            consumer.ended_with = outstanding.count
+            consumer.ended_with = outstanding.count + consumer.has_late_handlers
         if consumer.worker_id and not is_broken:
             self.reservations.forget(consumer)
         if consumer.worker_id and is_broken:
@@ -958,13 +974,17 @@ class DeliveryDispatcher:
         level, first, count = suspect.span
         around = Span(level, first, at), Span(level, first + at + 1, count - at - 1)
         others = [run.span for run in held if run is not suspect]
-        self.redelivery.uncertain([*others, *(span for span in around if span.count)])
+        others += (span for span in around if span.count)
+        if consumer.has_timed_out and consumer.can_run_alone:
+            self.redelivery.excuse(others)
+        self.redelivery.uncertain(others)
         if not fits(blamed.size_bytes, limit):
             self.pass_over(blamed, in_order=consumer.exclusive)
         elif not is_blamed:
             self.redelivery.uncertain([blamed.span])
         else:
-            self.redelivery.isolation.renew(blamed.span)
+            if consumer.can_run_alone and consumer.ended_with:
+                self.redelivery.isolation.renew(blamed.span)
             # With a lifted limit, RabbitMQ sends only those messages to the back that a consumer requeues.
             stays_in_front = consumer.backoff or self._core.spec.lifts_delivery_limit
             front = inf if stays_in_front else self._front_redeliveries(consumer)
@@ -987,10 +1007,13 @@ class DeliveryDispatcher:
         now = core.clock.monotonic()
         while (timeout := self._next_timeout()) and (consumer := timeout[1]) and timeout[0] <= now:
             if consumer.forwarding:
-                self._oldest[consumer] = core.clock.monotonic()
-                self._oldest.move_to_end(consumer)
+                self._restart_timeout(consumer)
                 continue
             late = True
+            if consumer.was_held_up and not consumer.ends_late_jobs:
+                self.redelivery.isolation.end()
+                self._restart_timeout(consumer)
+                continue
             consumer.resuming = False
             consumer.has_timed_out = True
             self._note_timeout(consumer, consumer.outstanding.spans[0])
@@ -999,6 +1022,7 @@ class DeliveryDispatcher:
                 f"settle sooner, or raise spec.ackTimeout of queue {core.spec.name}"
             )
             self._dismiss(consumer, UnavailableError(problem, reason="ACK_TIMEOUT"))
+            self._has_dismissed_last = not self.consumers
         late |= self.reservations.expire(core.clock.monotonic())
         if self.redelivery.release(core.clock.monotonic()) or late:
             self.serve()

@@ -6,7 +6,11 @@ when the first of them could be delivered, and doubles with each such death. Its
 full batch or has a long job, and the doubling finds a message that kills slowly.
 
 While suspects wait, up to half of the consumers, and at least one, get no other messages, so that they become empty.
-Nothing is stored: after a restart, one more death renews the suspicion.
+
+An interrupted first delivery stays counted, because the count is also the mark of a redelivery. Such a message is
+*excused*: its next failure is not counted.
+
+Nothing is stored: after a restart, one more death renews the suspicion, and no message is excused.
 """
 
 import heapq
@@ -47,7 +51,7 @@ class Suspect:
 class Isolation:
     """The suspects of one queue, and the consumers that are kept free for them."""
 
-    __slots__ = ("_core", "_drained", "_ends", "expects_suspect", "suspects", "waiting", "waiting_bytes")
+    __slots__ = ("_core", "_drained", "_ends", "excused", "expects_suspect", "suspects", "waiting", "waiting_bytes")
 
     def __init__(self, core: QueueCore) -> None:
         self._core = core
@@ -56,6 +60,8 @@ class Isolation:
         self.waiting: dict[int, tuple[Span, int, float]] = {}
         """The fetched suspects that wait for an empty consumer, by position, with their size and isolation's end."""
         self.waiting_bytes = 0
+        self.excused: dict[int, None] = {}
+        """The positions of the messages whose delivery count is one more than their failed attempts."""
         self.expects_suspect = False
         """Whether the next message is probably a suspect, so that fetching more than one would be wasted."""
         self._drained: set[Consumer] = set()
@@ -71,18 +77,40 @@ class Isolation:
         for position in list(islice(self.suspects, max(0, len(self.suspects) - MAX_REMEMBERED))):
             del self.suspects[position]
 
+    def excuse(self, message: Span) -> None:
+        """Remember that these messages' first delivery was counted, although they have not failed."""
+        self.excused.update(dict.fromkeys(islice(self._positions([message]), MAX_REMEMBERED)))
+        for position in list(islice(self.excused, max(0, len(self.excused) - MAX_REMEMBERED))):
+            del self.excused[position]
+
     def renew(self, message: Span) -> None:
         """If a message whose consumer has died with nothing else is a suspect, isolate its next attempt too."""
         position = self._core.backing.position(message)
         if earlier := self.suspects.get(position):
             self.suspects[position] = Suspect(Death(), earlier.seconds)
 
-    def clear(self, spans: Sequence[Span]) -> None:
+    def clear(self, spans: Sequence[Span], *, are_leaving: bool = True) -> None:
         """End the suspicion of messages that a consumer has settled, or that leave the queue."""
         for position in self._positions(spans):
             self.suspects.pop(position, None)
+            if are_leaving:
+                self.excused.pop(position, None)
         if not (len(self._core.backing) or self._core.backing.unacked > sum(span.count for span in spans)):
             self.suspects.clear()  # The rest have left the queue in other ways.
+            if are_leaving:
+                self.excused.clear()
+
+    def end(self) -> None:
+        """End all isolations now. A further death still doubles their time."""
+        for suspect in self.suspects.values():
+            suspect.until = 0.0
+        self._ends.clear()
+        if waiting := self.take_due(inf):
+            self._core.backing.requeue(waiting)
+
+    def forget(self, consumer: Consumer) -> None:
+        """Stop keeping a consumer free for suspects, because it takes no more messages."""
+        self._drained.discard(consumer)
 
     def _positions(self, spans: Sequence[Span]) -> Iterable[int]:
         for span in spans:
@@ -94,10 +122,8 @@ class Isolation:
         outstanding = consumer.outstanding
         if not (self._ends and outstanding.count and consumer.can_run_alone):
             return False
-        if self.waiting and consumer not in self._drained:
-            self._drained = {other for other in self._drained if other.active}
-            if len(self._drained) < min(len(self.waiting), max(1, consumers // 2)):
-                self._drained.add(consumer)
+        if len(self._drained) < min(len(self.waiting), max(1, consumers // 2)):
+            self._drained.add(consumer)
         if self.waiting and consumer in self._drained:
             return True
         suspect = outstanding.count == 1 and self.suspects.get(self._core.backing.position(outstanding.spans[0]))

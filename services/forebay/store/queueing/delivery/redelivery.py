@@ -7,7 +7,8 @@ merely prefetched could reach the limit. The methods differ in how they count:
 - `unseen`: the message never reached the application. The delivery does not count.
 - `uncertain`, `suspected` and `too_large`: a first delivery counts, so that the next consumer sees the message as
   redelivered. In a queue with a delivery limit, later deliveries do not count, and with a limit of 1 neither does the
-  first. The count thus never reaches the limit this way.
+  first. The count thus never reaches the limit this way. After `suspected` or `excuse`, the next failure makes up
+  for that first delivery, and does not count.
 
 The first of these cases that applies decides where a failed message goes:
 
@@ -135,7 +136,7 @@ class Redelivery:
         """
         core, waiting = self._core, []
         self.failures += 1
-        for run, before in _by_count(core.backing.held(spans)):
+        for run, before in self._by_attempts(spans):
             set_deliveries(core.backing, run.span, min(before + 1, MAX_COUNTED))
             if 0 < core.spec.delivery_limit <= before + 1:
                 self._dead_letter(run)
@@ -193,7 +194,7 @@ class Redelivery:
             self._requeue(spans)
             return
         ready = []
-        for run, before in _by_count(core.backing.held(spans)):
+        for run, before in self._by_attempts(spans):
             set_deliveries(core.backing, run.span, min(before + 1, MAX_COUNTED))
             if 0 < spec.delivery_limit <= before + 1:
                 self._dead_letter(run)
@@ -212,6 +213,26 @@ class Redelivery:
                     self.backoff.suspect(run.span, before)
                 ready.append(run.span)
         self._requeue(ready)
+
+    def _by_attempts(self, spans: Sequence[Span]) -> Iterator[tuple[Run, int]]:
+        """Split messages that have just failed by their number of earlier attempts, and use up their excuses."""
+        backing, excused = self._core.backing, self.isolation.excused
+        for run, before in _by_count(backing.held(spans)):
+            if not (excused and before):
+                yield run, before
+                continue
+            first, at = backing.position(run.span), 0
+            for is_excused, group in groupby([position in excused for position in range(first, first + len(run))]):
+                yield run.part(at, at := at + len(list(group))), before - is_excused
+            for position in range(first, first + len(run)):
+                excused.pop(position, None)
+
+    def excuse(self, spans: Sequence[Span]) -> None:
+        """Keep a first delivery that another message has interrupted from using an attempt. Call `uncertain` next."""
+        if self._core.spec.delivery_limit > 1:
+            for run, before in _by_count(self._core.backing.held(spans)):
+                if not before:
+                    self.isolation.excuse(run.span)
 
     def discount(self, spans: Sequence[Span]) -> None:
         """Subtract one from the delivery counts of messages that are about to be requeued as failed.
@@ -252,6 +273,7 @@ class Redelivery:
         """Requeue the messages of a consumer that has died with several, as `uncertain` does, and isolate them."""
         self.failures += 1
         self.isolation.suspect(spans, at_least)
+        self.excuse(spans)
         self.uncertain(spans)
 
     def too_large(self, message: Run, *, hold_back: bool) -> None:
@@ -435,7 +457,7 @@ class Redelivery:
 
     def _dead_letter(self, run: Run) -> None:
         self._core.counters.delivery_limited += len(run)
-        if self.isolation.suspects:
+        if self.isolation.suspects or self.isolation.excused:
             self.isolation.clear([run.span])
         self._dead_letters.discard([run], deaths.DELIVERY_LIMIT)
 
