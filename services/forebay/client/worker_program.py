@@ -6,7 +6,7 @@ import signal
 import threading
 from collections.abc import Iterator
 from concurrent.futures import wait
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from forebay.client.errors import ClientError
 from forebay.client.running_loop import running_loop
@@ -14,6 +14,7 @@ from forebay.client.secret import Endpoint, choose_host
 from forebay.client.settings import ConsumeSettings
 from forebay.client.signals import SignalHandler, between_steps
 from forebay.client.store.client import Store
+from forebay.client.store.job_executor import JobExecutor
 from forebay.client.store.worker import ForcedExit, Handler, Worker, is_async
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
 from forebay.runtime.arguments import Directory, Seconds
@@ -26,6 +27,8 @@ EXIT_SECONDS = 2.0
 
 Without this limit, Python would keep waiting for any threads that a message handler has started.
 """
+BLOCKED_SECONDS = 10.0
+"""Seconds beyond the queue's `ackTimeout` for which the event loop may be blocked before the process is ended."""
 
 log = LibraryLogger(__name__)
 
@@ -52,6 +55,7 @@ def run_worker(
 
     A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has settled it.
     After a signal, the running jobs are finished, the other messages return to the queue, and the call returns.
+    If a handler blocks the event loop for ten seconds beyond the queue's `ackTimeout`, the process ends with status 1.
 
     Args:
         address: The store's `host:port` or `unix:/path`, or the result of `read_secret`.
@@ -121,14 +125,38 @@ async def _run(store: Store, worker: Worker) -> SystemExit | KeyboardInterrupt |
     Raising it would stop the event loop that the blocking clients share.
     """
     polling = asyncio.create_task(_poll_signals())
+    has_ended = threading.Event()
+    arguments = worker, asyncio.get_running_loop(), has_ended
+    threading.Thread(target=_watch_loop, args=arguments, name="forebay-watchdog", daemon=True).start()
     try:
         async with store:
             await worker.run()
     except (SystemExit, KeyboardInterrupt) as error:
         return error
     finally:
+        has_ended.set()
         polling.cancel()
     return None
+
+
+def _watch_loop(worker: Worker, loop: asyncio.AbstractEventLoop, has_ended: threading.Event) -> None:
+    """End the process if the loop is blocked well beyond `ackTimeout`, since it then can neither end a job nor stop."""
+    has_answered = threading.Event()
+    blocked = 0.0  # A sum of waits, so that time in which the process is suspended does not count.
+    while not has_ended.wait(SIGNAL_POLL_SECONDS):
+        timeout = worker._deadlines.timeout
+        blocked = blocked + SIGNAL_POLL_SECONDS if timeout and not has_answered.is_set() else 0.0
+        if blocked > timeout + BLOCKED_SECONDS:
+            log.error(
+                "ending the process, because its event loop is blocked beyond ackTimeout: move the blocking calls of "
+                "an async handler to asyncio.to_thread, or use a plain function",
+                seconds=blocked,
+            )
+            os._exit(1)
+        if timeout:
+            has_answered.clear()
+            with suppress(RuntimeError):  # The loop has just closed.
+                loop.call_soon_threadsafe(has_answered.set)
 
 
 def _run_on_own_loop(store: Store, worker: Worker) -> SystemExit | KeyboardInterrupt | None:
@@ -138,17 +166,20 @@ def _run_on_own_loop(store: Store, worker: Worker) -> SystemExit | KeyboardInter
     """
 
     def give_up() -> None:
-        log.error("ending the process, because handlers that have exceeded ackTimeout are still running")
-        os._exit(1)
+        if worker._count_late():
+            log.error("ending the process, because handlers that have exceeded ackTimeout are still running")
+            os._exit(1)
 
     deadline = threading.Timer(EXIT_SECONDS, give_up)
     deadline.daemon = True
 
     async def run() -> SystemExit | KeyboardInterrupt | None:
+        # Each running job may be hanging too, and has yet to time out.
+        asyncio.get_running_loop().set_default_executor(JobExecutor(worker._max_abandoned + worker._concurrency))
         try:
             return await _run(store, worker)
         finally:
-            if worker._has_had_late_jobs:
+            if worker._count_late():
                 deadline.start()
 
     try:

@@ -19,6 +19,11 @@ class JobDeadlines:
         self._timeout = 0.0
         self._timer: asyncio.TimerHandle | None = None
 
+    @property
+    def timeout(self) -> float:
+        """The timeout in seconds, or 0."""
+        return self._timeout
+
     def set_timeout(self, seconds: float) -> None:
         """Change the timeout, also for the running jobs. 0 means none."""
         self._timeout = seconds

@@ -6,9 +6,13 @@ from collections import deque
 from collections.abc import Callable
 from contextvars import copy_context
 from time import monotonic
+from typing import TYPE_CHECKING, Any
 
 from forebay.client.store.delivery import Delivery
 from forebay.util.callbacks import is_unstarted_generator
+
+if TYPE_CHECKING:
+    from concurrent.futures import Future
 
 SERIES_SECONDS = 0.005
 """Seconds for which a worker's handler thread may process one message after another on its own.
@@ -37,6 +41,8 @@ class JobSeries:
         """The monotonic time at which the handler was called with `job`."""
         self.is_in_thread = False
         """Whether the handler is running in a thread, where it cannot be cancelled."""
+        self.calls: set[Future[Any]] = set()
+        """The handler's unfinished calls in the event loop's executor, if that is a `JobExecutor`."""
         self._handler = handler
         self._take = take
         self._finished: deque[Delivery] = deque()

@@ -5,7 +5,8 @@
   If it keeps failing and the Store would redeliver it at once, the worker pauses first.
 - If the reply is invalid, the message is rejected, because a retry would fail in the same way.
 - If the handler exceeds the queue's `ackTimeout`, the message is requeued at once, and the handler is cancelled or, in
-  a thread, abandoned. Its slot is free, and its result is ignored. Too many such handlers end the worker.
+  a thread, abandoned. Its slot is free, and its result is ignored. Too many such handlers end the worker. A handler
+  that has settled its message only loses its slot, and counts among them.
 - If the handler calls `sys.exit`, the message is requeued, and the worker ends after its other running handlers.
 - If the worker is cancelled or its `shutdown_timeout` passes, the messages in progress return to the queue. This
   applies even if a handler suppresses its cancellation, because it may not have done its work.
@@ -26,6 +27,7 @@ from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.handler_threads import HandlerThreads
 from forebay.client.store.job_deadlines import JobDeadlines
+from forebay.client.store.job_executor import JOB_CALLS
 from forebay.client.store.job_series import JobSeries
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.ending import EndSignal
@@ -66,6 +68,8 @@ class Worker:
 
     A job that exceeds the queue's `ackTimeout` fails. An async handler is cancelled, and a thread is abandoned. The
     worker ends with a `ClientError` once more than ten such handlers, and more than `concurrency`, are still running.
+    Unlike `run_worker`, it does not detect an async handler that blocks the event loop, or leaves a thread of
+    `asyncio.to_thread` behind.
 
     If the connection breaks, running handlers continue. The Store reserves their messages for a few seconds, so they
     are not handled twice if the worker reconnects in time. `async with` runs the worker in the background, and stops it
@@ -100,7 +104,9 @@ class Worker:
         self._deadlines = JobDeadlines(self._time_out)
         self._late: set[asyncio.Task[None]] = set()
         """The tasks of the handlers that still run after their `ackTimeout`. They are no longer in `_jobs`."""
-        self._has_had_late_jobs = False
+        self._late_series: dict[asyncio.Task[None], JobSeries] = {}
+        """The jobs that have exceeded their `ackTimeout`, and whose task or executor calls may still run."""
+        self._max_abandoned = max(MAX_ABANDONED, concurrency)
         self._outlasted: set[asyncio.Task[None]] = set()
         """The handler tasks that were running when the program began to exit.
 
@@ -289,31 +295,48 @@ class Worker:
         self._wakeup.set()
 
     def _time_out(self, task: "asyncio.Task[None]", series: JobSeries, seconds: float) -> None:
-        """Fail a job that has run for the `ackTimeout`, and free its slot, unless its handler has settled it."""
+        """Fail a job that has run for the `ackTimeout`, and free its slot. A settled job only loses its slot."""
         series.close()
         job = series.job
-        if task.done() or not job._time_out():
+        if task.done():
             return
+        if job._time_out():
+            outcome = f"its handler is {'abandoned' if series.is_in_thread else 'cancelled'}"
+            if not series.is_in_thread:
+                task.cancel()
+        else:
+            outcome = "its handler, which has settled it, continues without a slot"
+            # The Store has timed the following jobs since that settlement.
+            self._consumer._return_unstarted()
+            job._complete()
         queue = self._consumer._start.queue
         log.error(
-            f"the job has exceeded ackTimeout, so its handler is {'abandoned' if series.is_in_thread else 'cancelled'}",
+            f"the job has exceeded ackTimeout, so {outcome}",
             queue=queue,
             position=job.position,
             message_id=job.message_id,
             deliveries=job.deliveries,
             seconds=seconds,
         )
-        if not series.is_in_thread:
-            task.cancel()
         self._job_ended(task)
         self._late.add(task)
-        self._has_had_late_jobs = True
-        if len(self._late) > max(MAX_ABANDONED, self._concurrency):
+        self._late_series = {
+            other: late for other, late in self._late_series.items() if late.calls or other in self._late
+        }
+        self._late_series[task] = series
+        if (count := self._count_late()) > self._max_abandoned:
             self._exit = self._exit or ClientError(
-                f"{len(self._late)} handlers are still running after the ackTimeout of queue {queue}: restart the "
+                f"{count} handlers are still running after the ackTimeout of queue {queue}: restart the "
                 "program, and give the handler's calls a timeout or raise ackTimeout"
             )
             self.stop()
+
+    def _count_late(self) -> int:
+        """Count the handlers that still run after their `ackTimeout`, or else their executor threads. Thread-safe."""
+        return sum(
+            max(not task.done(), sum(call.running() for call in series.calls.copy()))
+            for task, series in self._late_series.copy().items()
+        )
 
     async def _work(self) -> None:
         """Run jobs until the worker stops or fails, and then wait for those that are still running.
@@ -338,12 +361,18 @@ class Worker:
             with suppress(TimeoutError):
                 async with asyncio.timeout(min(left, SETTLE_SECONDS)):
                     await self._consumer._settle_jobs()
+        # Nothing would repeat the work of a late handler that has settled its job.
+        settled = [task for task in self._late if not self._late_series[task].job._has_timed_out]
+        if settled and self._exit is None:
+            timeout = self._shutdown_timeout
+            await asyncio.wait(settled, timeout=None if timeout is None else began + timeout - monotonic())
 
     async def _cancel_jobs(self) -> None:
         self._deadlines.close()
         if self._threads:
             self._threads.close()
-            for task in self._late:
+        for task in self._late:
+            if self._threads or not task.cancelling():
                 task.cancel()
         if self._jobs:
             log.warning("stopping before all jobs have finished; they return to the queue", jobs=len(self._jobs))
@@ -369,6 +398,7 @@ class Worker:
 
     async def _run_job(self, series: JobSeries) -> None:
         has_succeeded = False
+        JOB_CALLS.set(series.calls)
         try:
             await self._handle(series)
             has_succeeded = True

@@ -56,14 +56,15 @@ class WorkerJobs:
         if response.settled:
             self.tracker.confirm(response.settled)
 
-    def release_unstarted(self) -> None:
-        """Tell the Store to stop delivering, and to take back the messages on which no handler has started.
+    def release_unstarted(self, *, stops: bool = True) -> None:
+        """Tell the Store to take back the messages on which no handler has started and, if `stops`, to send no more.
 
         This does nothing if the stream has ended, or has had no response yet.
         """
         settlements = self._sender.buffer
         if self.tracker.reservation_seconds and not settlements.lost:
-            settlements.stop_deliveries()
+            if stops:
+                settlements.stop_deliveries()
             self.tracker.release(self._deliveries.remove_untaken())
 
     async def wait_until_confirmed(self) -> None:

@@ -32,8 +32,11 @@ class Jobs(OneMessage):
     def _follow_ack_timeout(self, on_change):
         on_change(TIMEOUT)
 
+    def _return_unstarted(self):
+        pass
+
     async def __aiter__(self):
-        tracker = JobTracker(monotonic, lambda _: None)
+        self.tracker = tracker = JobTracker(monotonic, lambda _: None)
         for number, body in enumerate(self._bodies, 1):
             if not self._stopped.is_set():
                 raw = pb.Delivery(number=number, position=70 + number, message=pb.Message(body=body, message_id="m7"))
@@ -104,6 +107,29 @@ async def test_handler_that_has_settled_its_job_is_left_alone():
     async with Worker(consumer, handle, 1, None):
         await eventually(lambda: ended)
     assert consumer.settled == ["ack"]
+
+
+@pytest.mark.parametrize("kind", ["plain", "async"])
+async def test_handler_that_hangs_after_its_ack_loses_its_slot_but_is_awaited_at_the_stop(kind, release):
+    def plain(job):
+        job.ack()
+        if job.body == b"hang":
+            release.wait()
+        ended.append(job.body)
+
+    async def waiting(job):
+        job.ack()
+        if job.body == b"hang":
+            await asyncio.to_thread(release.wait)
+        ended.append(job.body)
+
+    ended, consumer = [], Jobs(b"hang", b"fine")
+    async with Worker(consumer, plain if kind == "plain" else waiting, 1, None):
+        try:
+            await eventually(lambda: ended)
+        finally:
+            asyncio.get_running_loop().call_later(TIMEOUT, release.set)
+    assert (consumer.settled, ended, consumer.tracker.unfinished) == (["ack", "ack"], [b"fine", b"hang"], 0)
 
 
 @pytest.mark.parametrize("kind", ["plain", "async"])
