@@ -6,6 +6,8 @@ import pytest
 
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def server(tmp_path):
