@@ -374,7 +374,8 @@ class Masterfeed:
         first = await storage.feedlog.append(records, puts)
         self._remember([key for key in set(keys) if not storage.history.seen(key)] if batch.recipients else keys, now)
         storage.bodies.add(zip(keys, bodies, strict=True))
-        self._fan_out(make_tokens(message_ids, keys, count(first), repeat(now), sizes, repeat(0)), batch.peers)
+        tokens = make_tokens(message_ids, keys, count(first), repeat(now), sizes, repeat(0), repeat(0))
+        self._fan_out(tokens, batch.peers)
         self.counts.accepted_bytes += sum(sizes)
         self._disk.stored()
 

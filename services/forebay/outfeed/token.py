@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from itertools import repeat
 from struct import Struct
 from typing import NamedTuple
 
@@ -10,6 +11,9 @@ import structlog
 from forebay.feed_log.message_key import message_key as message_key
 
 _HEADER = Struct(">QQIH")
+"""The sequence number, the failures (upper 16 bits) with the arrival time (lower 48 bits), the size and the tries."""
+_ARRIVAL_BITS = 48
+_ARRIVAL_MASK = (1 << _ARRIVAL_BITS) - 1
 HEADER_BYTES = _HEADER.size
 """Size of an encoded token without its message ID."""
 MAX_TRIES = 0xFFFF
@@ -31,17 +35,24 @@ class Token(NamedTuple):
     """Size in bytes in wire form (dot-stuffed, with the terminating dot)."""
     tries: int
     """Number of times that the peer has deferred the article or failed on it."""
+    failures: int = 0
+    """Number of those tries that failed. The others were deferrals."""
 
     def encode(self) -> bytes:
         """Serialize this article reference for storage in a Redis stream.
 
         The `key` field is left out, because it is a hash of the message ID and can be computed again.
         """
-        return _HEADER.pack(self.seq, self.arrival, self.size, min(self.tries, MAX_TRIES)) + self.message_id
+        stamp = min(self.failures, MAX_TRIES) << _ARRIVAL_BITS | self.arrival
+        return _HEADER.pack(self.seq, stamp, self.size, min(self.tries, MAX_TRIES)) + self.message_id
 
-    def retried(self) -> "Token":
-        """Return a copy of the article reference with `tries` incremented."""
+    def deferred(self) -> "Token":
+        """Return a copy of the article reference that counts one more deferral."""
         return self._replace(tries=self.tries + 1)
+
+    def failed(self) -> "Token":
+        """Return a copy of the article reference that counts one more failure."""
+        return self._replace(tries=self.tries + 1, failures=self.failures + 1)
 
 
 _token: Callable[[Iterable[object]], Token] = partial(tuple.__new__, Token)
@@ -62,9 +73,9 @@ def decode(entry: bytes) -> Token:
         raise ValueError(
             f"spill entry of {len(entry)} bytes is too short for a token: expected more than {_HEADER.size}"
         )
-    seq, arrival, size, tries = _HEADER.unpack_from(entry)
+    seq, stamp, size, tries = _HEADER.unpack_from(entry)
     message_id = entry[_HEADER.size :]
-    return Token(message_id, message_key(message_id), seq, arrival, size, tries)
+    return Token(message_id, message_key(message_id), seq, stamp & _ARRIVAL_MASK, size, tries, stamp >> _ARRIVAL_BITS)
 
 
 def decode_all(entries: Sequence[bytes]) -> list[Token]:
@@ -77,8 +88,10 @@ def decode_all(entries: Sequence[bytes]) -> list[Token]:
     if min(map(len, entries)) <= _HEADER.size:
         raise ValueError(f"a spill entry is too short for a token: expected more than {_HEADER.size} bytes")
     message_ids = [entry[_HEADER.size :] for entry in entries]
-    columns = zip(*map(_HEADER.unpack_from, entries), strict=True)
-    return make_tokens(message_ids, map(message_key, message_ids), *columns)
+    seqs, stamps, sizes, tries = zip(*map(_HEADER.unpack_from, entries), strict=True)
+    if max(stamps) > _ARRIVAL_MASK:
+        return list(map(decode, entries))
+    return make_tokens(message_ids, map(message_key, message_ids), seqs, stamps, sizes, tries, repeat(0))
 
 
 def read_token(data: bytes) -> Token | None:

@@ -14,6 +14,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 HEADER = np.dtype([("seq", ">u8"), ("arrival", ">u8"), ("size", ">u4"), ("tries", ">u2")])
+ARRIVAL_MASK = np.uint64(2**48 - 1)
+"""The bits of the field `arrival` that hold the time. The others count the article's failed attempts."""
 OMITTED = b"\0"
 SEQ = slice(0, 8)
 TRIES = slice(20, 22)
@@ -25,7 +27,9 @@ def parse_headers(entries: Sequence[bytes]) -> NDArray[Any]:
     """Return the entries' headers as an array of `HEADER`. Entries that are too short are padded with zeros."""
     size = HEADER.itemsize
     joined = b"".join([entry[:size] if len(entry) >= size else entry.ljust(size, b"\0") for entry in entries])
-    return np.frombuffer(joined, HEADER)
+    headers = np.frombuffer(joined, HEADER).copy()
+    headers["arrival"] &= ARRIVAL_MASK
+    return headers
 
 
 def clamp_to_int64(numbers: NDArray[np.uint64]) -> NDArray[np.int64]:

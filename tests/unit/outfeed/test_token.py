@@ -11,17 +11,18 @@ from forebay.outfeed.token import MAX_TRIES, Token, decode, decode_all, message_
 @given(
     st.binary(min_size=3, max_size=250),
     st.integers(0, 2**64 - 1),
-    st.integers(0, 2**64 - 1),
+    st.integers(0, 2**48 - 1),
     st.integers(0, 2**32 - 1),
     st.integers(0, MAX_TRIES),
+    st.integers(0, MAX_TRIES),
 )
-def test_token_round_trips_through_encode_and_decode(message_id, seq, arrival, size, tries):
-    token = Token(message_id, message_key(message_id), seq, arrival, size, tries)
+def test_token_round_trips_through_encode_and_decode(message_id, seq, arrival, size, tries, failures):
+    token = Token(message_id, message_key(message_id), seq, arrival, size, tries, failures)
     assert decode(token.encode()) == token
 
 
 def test_encoded_try_count_is_capped_at_the_maximum():
-    token = Token(b"<a@b>", message_key(b"<a@b>"), 1, 2, 3, MAX_TRIES).retried()
+    token = Token(b"<a@b>", message_key(b"<a@b>"), 1, 2, 3, MAX_TRIES).deferred()
     assert decode(token.encode()).tries == MAX_TRIES
 
 
@@ -34,7 +35,7 @@ def test_decode_rejects_an_entry_too_short_for_a_token(entry):
 @pytest.mark.slow
 @given(st.lists(st.tuples(st.binary(min_size=1, max_size=250), st.integers(0, 2**64 - 1), st.integers(0, MAX_TRIES))))
 def test_decode_all_matches_decoding_each_entry(parts):
-    entries = [Token(name, b"", seq, 7, 9, tries).encode() for name, seq, tries in parts]
+    entries = [Token(name, b"", seq, 7, 9, tries, tries % 2).encode() for name, seq, tries in parts]
     tokens = decode_all(entries)
     assert tokens == list(map(decode, entries))
     assert all(type(token) is Token for token in tokens)

@@ -14,11 +14,12 @@ from forebay_spark.compaction.tokens import (
 )
 
 TOKENS = st.builds(
-    lambda name, seq, arrival, size, tries: Token(name, message_key(name), seq, arrival, size, tries),
+    lambda name, seq, arrival, size, *counts: Token(name, message_key(name), seq, arrival, size, *counts),
     st.binary(max_size=30).map(b"<".__add__),
     st.integers(0, 2**64 - 1),
-    st.integers(0, 2**64 - 1),
+    st.integers(0, 2**48 - 1),
     st.integers(0, 2**32 - 1),
+    st.integers(0, 2**16 - 1),
     st.integers(0, 2**16 - 1),
 )
 
@@ -47,7 +48,7 @@ def test_truncated_token_header_is_padded_with_zeros() -> None:
 
 def test_unsigned_header_values_are_clamped_to_the_int64_maximum() -> None:
     headers = parse_headers([b"\xff" * HEADER.itemsize])
-    assert clamp_to_int64(headers["arrival"]).tolist() == [2**63 - 1]
+    assert clamp_to_int64(headers["seq"]).tolist() == [2**63 - 1]
 
 
 @given(TOKENS, TOKENS)

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:bfbda0db955b1175234703cd5f35d8a434e4b7d4da7e7f8550b5fa3c65cc8ae5
+    forebay.dev/checksum: sha256:0357079fc9b20a2b5e4b5ffbf5567063f05311167bbfc7b9704f897b001f941b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2334,8 +2334,8 @@ spec:
                             + duration(self.find('([0-9]+[hms]+)*$') + '0s').getMilliseconds()) <= 86400000
                           message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                       maxTries:
-                        description: Number of attempts after which an article that the peer defers is dead-lettered instead
-                          of retried. Attempts that ended in an error count too. No limit if omitted.
+                        description: Number of deferrals after which an article is dead-lettered instead of retried. Attempts
+                          that ended in an error do not count. No limit if omitted.
                         type: integer
                         minimum: 1
                         maximum: 65535
@@ -2363,8 +2363,8 @@ spec:
                     type: object
                     properties:
                       maxTries:
-                        description: Number of attempts after which an article that gets an error response is dead-lettered.
-                          Attempts that the peer deferred count too.
+                        description: Number of error responses after which an article is dead-lettered. Attempts that the
+                          peer deferred do not count.
                         type: integer
                         minimum: 1
                         maximum: 1000

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:586afc859c1ffbb43aae3f9e046ba032ec8ca23ba9514efd6c517adcb23b2c7f
+    forebay.dev/checksum: sha256:565da32b1b97e7792847c6d0976e5d4ad0d9c79d7fe4ce7eb57b6c568efb11b4
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -720,8 +720,8 @@ spec:
                         + '0s').getMilliseconds()) <= 86400000
                       message: expected 1s to 1d, as a number with a unit, e.g. 500ms, 5m or 10d
                   maxTries:
-                    description: Number of attempts after which an article that the peer defers is dead-lettered instead of
-                      retried. Attempts that ended in an error count too. No limit if omitted.
+                    description: Number of deferrals after which an article is dead-lettered instead of retried. Attempts
+                      that ended in an error do not count. No limit if omitted.
                     type: integer
                     minimum: 1
                     maximum: 65535
@@ -749,8 +749,8 @@ spec:
                 type: object
                 properties:
                   maxTries:
-                    description: Number of attempts after which an article that gets an error response is dead-lettered. Attempts
-                      that the peer deferred count too.
+                    description: Number of error responses after which an article is dead-lettered. Attempts that the peer
+                      deferred do not count.
                     type: integer
                     minimum: 1
                     maximum: 1000

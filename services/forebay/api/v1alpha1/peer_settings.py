@@ -351,9 +351,9 @@ class Deferral(Model):
     longest: Annotated[timedelta, Duration("1s", "1d")] = timedelta(hours=1)
     """Maximum delay before a deferred article is offered again, when `factor` makes the delay grow."""
     max_tries: Annotated[int, Integer(1, 65_535, "attempts")] | None = None
-    """Number of attempts after which an article that the peer defers is dead-lettered instead of retried.
+    """Number of deferrals after which an article is dead-lettered instead of retried.
 
-    Attempts that ended in an error count too. No limit if omitted.
+    Attempts that ended in an error do not count. No limit if omitted.
     """
     max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
     """Age after which an article is dead-lettered on its next deferral. No limit if omitted."""
@@ -363,9 +363,9 @@ class DeadLetter(Model):
     """Retry limit for articles that the peer answers with an error."""
 
     max_tries: Annotated[int, Integer(1, 1000, "attempts")] = 3
-    """Number of attempts after which an article that gets an error response is dead-lettered.
+    """Number of error responses after which an article is dead-lettered.
 
-    Attempts that the peer deferred count too.
+    Attempts that the peer deferred do not count.
     """
 
 

@@ -103,7 +103,7 @@ async def _matching(peer: Peer, selection: DeadLetterFilter) -> AsyncIterator[li
 
 
 async def _replay(peer: Peer, letters: list[tuple[bytes, Token]]) -> int:
-    await peer.spool.replay([(letter_id, token._replace(tries=0).encode()) for letter_id, token in letters])
+    await peer.spool.replay([(letter_id, token._replace(tries=0, failures=0).encode()) for letter_id, token in letters])
     # A crash may leave two dead letters for one article, or one for an article that is also queued.
     sizes = {token.seq: token.size for _, token in letters if peer.backlog.lacks(token.seq)}
     peer.feed.counters.replay(len(sizes), sum(sizes.values()))

@@ -23,6 +23,7 @@ from forebay.outfeed.token import Token
 class _Batch(NamedTuple):
     due: int
     tries: int
+    failures: int
     seqs: "array[int]"
     """The feed log sequence numbers of this batch's articles, in descending order.
 
@@ -65,14 +66,14 @@ class ParkedArticles:
 
         `due` takes an article's number of attempts so far, and returns the time of its next attempt.
         """
-        groups: defaultdict[tuple[int | None, int], list[int]] = defaultdict(list)
+        groups: defaultdict[tuple[int | None, int, int], list[int]] = defaultdict(list)
         for token in tokens:
             if self._seqs.add(token.seq):
                 earlier_due = self._moving.pop((token.seq, token.tries), None)
-                groups[earlier_due, token.tries].append(token.seq)
-        for (earlier_due, tries), seqs in groups.items():
+                groups[earlier_due, token.tries, token.failures].append(token.seq)
+        for (earlier_due, tries, failures), seqs in groups.items():
             time = due(tries) if earlier_due is None else earlier_due
-            heappush(self._batches, _Batch(time, tries, array("Q", sorted(seqs, reverse=True))))
+            heappush(self._batches, _Batch(time, tries, failures, array("Q", sorted(seqs, reverse=True))))
 
     def discard(self, seq: int) -> bool:
         """Remove an article, and return whether it was waiting here."""
@@ -97,7 +98,8 @@ class ParkedArticles:
                 heappop(self._batches)
         if now is None:
             self._moving = {(seq, batch.tries): batch.due for seq, batch in taken.items()}
-        return [token._replace(tries=taken[token.seq].tries) for token in self._read(sorted(taken))]
+        tokens = self._read(sorted(taken))
+        return [token._replace(tries=taken[token.seq].tries, failures=taken[token.seq].failures) for token in tokens]
 
     def take_oldest(self, limit: int, choose: Callable[[list[Token]], int]) -> list[Token]:
         """Remove and return some of the oldest deferred articles that wait in the feed log.

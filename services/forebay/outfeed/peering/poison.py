@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from itertools import islice
 
-from forebay.outfeed.token import Token
+from forebay.outfeed.token import MAX_TRIES, Token
 
 MAX_CONSECUTIVE_FAILURES = 20
 """Number of articles that must fail in a row before the peer itself is considered to be failing.
@@ -26,10 +26,7 @@ class DeadLetterPolicy:
     """The limits on failures, deferrals and age at which an article becomes a dead letter for a peer."""
 
     failures: int = 3
-    """Number of attempts at which an article becomes a dead letter if the attempt fails.
-
-    Earlier attempts that the peer deferred count toward this number too.
-    """
+    """Number of failed attempts at which an article becomes a dead letter."""
     deferrals: int | None = None
     """Maximum number of deferrals; None means no limit."""
     deferral_age: float | None = None
@@ -93,7 +90,7 @@ class PoisonDetector:
         self._streak += streak[: MAX_CONSECUTIVE_FAILURES - len(self._streak)]
         if self.peer_is_failing:
             return tokens, []
-        retry, dead_letters = _count_try(tokens, self.limits.failures)
+        retry, dead_letters = _count_failure(tokens, self.limits.failures)
         self._suspects.difference_update(token.seq for token in dead_letters)
         return retry, dead_letters
 
@@ -110,12 +107,12 @@ class PoisonDetector:
             remaining = MAX_CONSECUTIVE_FAILURES - len(self._streak)
             self._streak += [token.seq for token in tokens[:remaining]]
             self._breakers += tokens[:remaining]
-        return _count_try(tokens, self.limits.failures) if counts else (tokens, [])
+        return _count_failure(tokens, self.limits.failures) if counts else (tokens, [])
 
     def deferred(self, tokens: list[Token], now: int) -> tuple[list[Token], list[Token]]:
         """Split deferred articles into those to retry and those to dead-letter. `now` is in epoch milliseconds."""
         self.good_answer()
-        retry, dead_letters = _count_try(tokens, self.limits.deferrals)
+        retry, dead_letters = _count_deferral(tokens, self.limits.deferrals)
         if self.limits.deferral_age is None:
             return retry, dead_letters
         earliest = now - int(self.limits.deferral_age * 1000)
@@ -123,11 +120,21 @@ class PoisonDetector:
         return [token for token in retry if token.arrival >= earliest], dead_letters + old
 
 
-def _count_try(tokens: list[Token], limit: int | None) -> tuple[list[Token], list[Token]]:
-    tried = [token.retried() for token in tokens]
+def _count_failure(tokens: list[Token], limit: int) -> tuple[list[Token], list[Token]]:
+    tried = [token.failed() for token in tokens]
+    return [token for token in tried if token.failures < limit], [token for token in tried if token.failures >= limit]
+
+
+def _count_deferral(tokens: list[Token], limit: int | None) -> tuple[list[Token], list[Token]]:
+    tried = [token.deferred() for token in tokens]
     if limit is None:
         return tried, []
-    return [token for token in tried if token.tries < limit], [token for token in tried if token.tries >= limit]
+    retry: list[Token] = []
+    dead_letters: list[Token] = []
+    for token in tried:
+        # A stored count ends at `MAX_TRIES`, so a higher sum would never be reached.
+        (retry if token.tries < min(limit + token.failures, MAX_TRIES) else dead_letters).append(token)
+    return retry, dead_letters
 
 
 class DisconnectTracker:

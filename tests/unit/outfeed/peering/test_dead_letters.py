@@ -59,8 +59,8 @@ async def test_replay_requeues_all_dead_letters_with_their_try_count_reset(harne
     assert await dead_letters.replay(peer, DeadLetterFilter()) == 3
     await settle(IDLE)
     again = fake_connections.last.feed.take(9)
-    assert [(token.message_id, token.tries) for token in again] == [
-        (message_id(name), 0) for name in ("one", "two", "three")
+    assert [(token.message_id, token.tries, token.failures) for token in again] == [
+        (message_id(name), 0, 0) for name in ("one", "two", "three")
     ]
     assert await dead_letters.page(peer, 9, "") == []
     counters = peer.feed.counters

@@ -183,3 +183,12 @@ async def test_dead_letters_that_find_no_room_are_tried_again_later(failing):
     assert (counters.dead_lettered, counters.deferred) == (12, 8)
     await wait(failing, MIN_DEFERRED_AGE)
     assert sorted(await failing.send_all()) == list(range(12, 20))
+
+
+async def test_parked_article_keeps_its_errors_apart_from_its_deferrals(refusing):
+    seqs = await refusing.offer(1)
+    [token] = refusing.feed.take(1)
+
+    refusing.feed.parked.add([token.deferred().failed().deferred()], lambda _: 0)
+
+    assert [(each.seq, each.tries, each.failures) for each in refusing.feed.parked.take(9)] == [(seqs[0], 3, 1)]

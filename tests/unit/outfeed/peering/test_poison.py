@@ -3,6 +3,7 @@
 import pytest
 
 from forebay.outfeed.peering.poison import MAX_CONSECUTIVE_FAILURES, MAX_SUSPECTS, DeadLetterPolicy, PoisonDetector
+from forebay.outfeed.token import MAX_TRIES, decode
 from support.outfeed.recording_feed import tokens
 
 
@@ -50,7 +51,23 @@ def test_article_is_dead_lettered_at_the_configured_deferral_limit():
     (token,) = tokens(1)
     (token,), dead_letters = poison.deferred([token], 0)
     assert dead_letters == []
-    assert poison.deferred([token], 0)[1] == [token.retried()]
+    assert poison.deferred([token], 0)[1] == [token.deferred()]
+
+
+@pytest.mark.parametrize("replies", ["ddddee" + "e", "eedddd" + "d", "dededd" + "e", "dededd" + "d"])
+def test_deferrals_and_errors_each_count_toward_their_own_limit(replies):
+    poison = PoisonDetector(DeadLetterPolicy(failures=3, deferrals=5))
+    waiting, outcomes = tokens(1), []
+    for reply in replies:
+        stored = [decode(token.encode()) for token in waiting]
+        waiting, dead_letters = poison.deferred(stored, 0) if reply == "d" else poison.failed(stored)
+        outcomes.append([letter.tries for letter in dead_letters])
+    assert outcomes == [[]] * 6 + [[7]]
+
+
+def test_highest_deferral_limit_is_reached_after_an_error():
+    token = tokens(1)[0]._replace(tries=MAX_TRIES - 1, failures=2)
+    assert PoisonDetector(DeadLetterPolicy(3, MAX_TRIES)).deferred([token], 0) == ([], [token.deferred()])
 
 
 def test_suspect_articles_are_dead_lettered_without_marking_the_peer_as_failing():
@@ -109,7 +126,7 @@ def test_disconnects_count_once_per_article_until_the_peer_gives_a_valid_reply()
     poison.good_answer()
     (token,), _ = poison.broke([token])
     assert token.tries == 2
-    assert poison.broke([token]) == ([], [token.retried()])
+    assert poison.broke([token]) == ([], [token.failed()])
 
 
 def test_disconnects_of_a_failing_peer_do_not_count_against_articles():

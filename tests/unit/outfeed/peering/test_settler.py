@@ -60,7 +60,7 @@ def test_final_outcome_releases_its_articles(feed, sent, outcome):
 
 def test_deferred_articles_stay_in_the_feed_log(feed, sent):
     feed.settler.settle(Outcome.DEFERRED, sent, "431 later")
-    feed.backlog.defer.assert_called_once_with([token.retried() for token in sent])
+    feed.backlog.defer.assert_called_once_with([token.deferred() for token in sent])
     feed.context.feedlog.release.assert_not_called()
 
 
@@ -69,9 +69,9 @@ def test_article_that_breaks_the_connection_is_dead_lettered_or_else_deferred(fe
     feed.backlog.takes_dead_letters = has_room
     feed.settler.broke(sent[0])
     if has_room:
-        feed.backlog.dead_letter.assert_called_once_with([sent[0].retried()], DISCONNECT_REASON)
+        feed.backlog.dead_letter.assert_called_once_with([sent[0].failed()], DISCONNECT_REASON)
     else:
-        feed.backlog.defer.assert_called_with([sent[0].retried()])
+        feed.backlog.defer.assert_called_with([sent[0].failed()])
     assert feed.backlog.dead_letter.called == has_room
 
 
