@@ -59,6 +59,8 @@ class Batch:
     done: asyncio.Future[bool]
     """Resolves to True once the articles are durable, or False if the write failed."""
     recipients: Recipients
+    named_ids: Sequence[bytes]
+    """The message ID that the NNTP command of each incoming article has named. It is empty for other senders."""
     articles: list[Article] = field(default_factory=list)
     peers: list[int] = field(default_factory=list)
     """For each item of `articles`, a bitmap of the peers that are to receive that article."""
@@ -184,15 +186,17 @@ class Masterfeed:
         self.counts.rejected += 1
         self._rejections.warn(message_id=printable_id(message_id).decode(), reason=reason)
 
-    async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
+    async def take(self, articles: Sequence[bytes], message_ids: Sequence[bytes]) -> list[IntakeResult]:
         """Validate and store articles that are in NNTP wire form, and return the result for each.
+
+        An article is rejected if its Message-ID header differs from its item in `message_ids`.
 
         Do not cancel this call: articles could then be stored without being passed to their peers. `offer` does the
         same work in a separate task, and is safe to cancel.
         """
         size = await self._admit(articles)
         try:
-            return self._count(await self._offer_all(articles, True, {}))
+            return self._count(await self._offer_all(articles, True, {}, message_ids))
         finally:
             self._budget.release(size)
 
@@ -231,8 +235,10 @@ class Masterfeed:
         await self._budget.acquire(size)
         return size
 
-    async def _offer_all(self, contents: Sequence[bytes], wire: bool, recipients: Recipients) -> list[IntakeResult]:
-        batch = Batch(asyncio.get_running_loop().create_future(), recipients)
+    async def _offer_all(
+        self, contents: Sequence[bytes], wire: bool, recipients: Recipients, named_ids: Sequence[bytes] = ()
+    ) -> list[IntakeResult]:
+        batch = Batch(asyncio.get_running_loop().create_future(), recipients, named_ids)
         self._writing[batch.done] = self._clock.monotonic()
         try:
             return await self._offer(contents, wire, batch)
@@ -293,14 +299,16 @@ class Masterfeed:
     def _evaluate_batch(self, contents: Sequence[bytes], wire: bool, batch: Batch) -> None:
         """Add a verdict on each article to the batch, together with the articles to store."""
         limits, route, now = self.limits, self.routing.route, self._now()
-        pending, verdicts = self._pending, batch.verdicts
+        pending, verdicts, named_ids = self._pending, batch.verdicts, batch.named_ids
         for content in contents:
             try:
                 article = parse(content, limits=limits, wire=wire)
             except ArticleError as error:
                 verdicts.append(_rejected(content, error))
                 continue
-            if batch.recipients and (names := batch.recipients.get(len(verdicts))):
+            if named_ids and article.message_id != named_ids[len(verdicts)]:
+                verdicts.append(IntakeResult(Verdict.REJECTED, _MISMATCH, article.message_id))
+            elif batch.recipients and (names := batch.recipients.get(len(verdicts))):
                 verdicts.append(self._address(article, names, batch))
             elif article.key in pending:
                 batch.awaited.add(pending[article.key].done)
@@ -418,6 +426,7 @@ class Masterfeed:
         return wall_ms(self._clock)
 
 
+_MISMATCH = "header Message-ID does not match the command's message-id"
 _ACCEPTED = IntakeResult(Verdict.ACCEPTED)
 _DUPLICATE = IntakeResult(Verdict.DUPLICATE)
 _NO_PEER = IntakeResult(Verdict.NO_PEER)

@@ -26,7 +26,7 @@ class RecordingIntake:
     def wanted(self, message_ids: Sequence[bytes]) -> list[CheckResult]:
         return [CheckResult.HAVE if message_id in self.stored else CheckResult.SEND for message_id in message_ids]
 
-    async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
+    async def take(self, articles: Sequence[bytes], message_ids: Sequence[bytes]) -> list[IntakeResult]:
         self.batches.append(len(articles))
         await self.open.wait()
         # The later of two batches may be done first.

@@ -16,6 +16,8 @@ from forebay.msgstore.disk import RealFile
 from forebay.outfeed.disk_space import RESERVE
 from forebay.outfeed.errors import HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.intake import CheckResult, Verdict
+from forebay.outfeed.incoming.nntp_input import CommandReader
+from forebay.outfeed.incoming.nntp_server import MessageIdClaims, NntpServer
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.incoming.rules import PeerRules
 from forebay.outfeed.masterfeed import YIELD_ARTICLES, Masterfeed
@@ -63,6 +65,41 @@ async def offer(intake, *contents):
 
 def verdicts(results):
     return [each.verdict for each in results]
+
+
+async def converse(server, intake, text):
+    """Return the replies of an NNTP server whose articles go to the masterfeed."""
+    batches = server.receive(text)
+    for batch in batches:
+        server.settle(batch, await intake.masterfeed.take(batch.articles, batch.message_ids))
+    return b"".join(answer for batch in batches for answer in batch.answers)
+
+
+@pytest.mark.parametrize("verb", [b"TAKETHIS", b"IHAVE"])
+@pytest.mark.parametrize(
+    "decoy", [b"", b"X-Old-Message-ID: %b\r\n", b"X-Note: text\nMessage-ID: %b\r\n"], ids=["none", "header", "bare LF"]
+)
+async def test_article_whose_id_differs_from_its_command_is_rejected_and_blocks_neither_id(intake, verb, decoy):
+    server = NntpServer(CommandReader(10_000), intake.masterfeed, MessageIdClaims())
+    named, actual = message_id("named"), message_id("actual")
+
+    replies = await converse(server, intake, b"%b %b\r\n" % (verb, named))
+    replies += await converse(server, intake, decoy.replace(b"%b", named) + wire("actual"))
+    checks = await converse(server, intake, b"CHECK %b\r\nCHECK %b\r\n" % (named, actual))
+
+    assert b"header Message-ID does not match" in replies
+    assert (intake.peers[1].names, intake.masterfeed.counts.rejected) == ([], 1)
+    assert [line[:3] for line in checks.splitlines()] == [b"238", b"238"]
+
+
+@pytest.mark.parametrize(
+    "header", [b"message-id: ", b"Message-ID: \r\n ", b"X-Note: text\nMessage-ID: <other@b>\r\nMessage-ID:  "]
+)
+async def test_id_of_a_command_matches_any_form_of_the_header_that_the_parser_reads(intake, header):
+    server = NntpServer(CommandReader(10_000), intake.masterfeed, MessageIdClaims())
+    article = wire("a").replace(b"Message-ID: ", header)
+
+    assert (await converse(server, intake, b"TAKETHIS %b\r\n%b" % (message_id("a"), article))).startswith(b"239")
 
 
 async def test_a_rejection_is_logged_with_its_message_id_and_reason(intake):
@@ -191,7 +228,10 @@ async def test_old_articles_are_rejected_unless_that_is_turned_off(intake):
 
 
 async def test_nntp_intake_accepts_only_articles_in_wire_format(intake):
-    assert verdicts(await intake.masterfeed.take([wire("a"), content("b")])) == [ACCEPTED, REJECTED]
+    assert verdicts(await intake.masterfeed.take([wire("a"), content("b")], [message_id("a"), message_id("b")])) == [
+        ACCEPTED,
+        REJECTED,
+    ]
 
 
 async def test_large_batch_yields_to_the_event_loop(intake):
@@ -262,7 +302,10 @@ async def test_bodies_are_synced_before_their_records_are_written(intake, monkey
 
     record("append")
     record("datasync")
-    assert verdicts(await intake.masterfeed.take([wire("a"), wire("b")])) == [ACCEPTED, ACCEPTED]
+    assert verdicts(await intake.masterfeed.take([wire("a"), wire("b")], [message_id("a"), message_id("b")])) == [
+        ACCEPTED,
+        ACCEPTED,
+    ]
     assert events == ["append messages", "datasync messages", "append log"]
     await intake.storage.flush({})
     assert events[3:] == ["datasync log"]

@@ -54,8 +54,10 @@ class Intake(Protocol):
         """Count and log an article that the caller rejected without passing it on."""
         ...
 
-    async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
+    async def take(self, articles: Sequence[bytes], message_ids: Sequence[bytes]) -> list[IntakeResult]:
         """Validate articles in wire form, store those that a peer wants, and return once every verdict is durable.
+
+        An article is rejected if its Message-ID header differs from its item in `message_ids`.
 
         Raises `IntakeFullError` if there is no capacity; all the articles may then be offered again. The call must not
         be cancelled, or articles could be stored without reaching their peers.

@@ -406,7 +406,7 @@ class FeederConnection(asyncio.Protocol):
         are being forwarded to the peers.
         """
         try:
-            results = await self._context.intake.take(batch.articles)
+            results = await self._context.intake.take(batch.articles, batch.message_ids)
         except asyncio.CancelledError:
             batch.refuse("shutting down")
             raise

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from importlib.metadata import version
 
 from forebay.outfeed.incoming.access import TLS_REQUIRED, FeederSession
-from forebay.outfeed.incoming.article import message_id_problem, printable_id, stated_message_id
+from forebay.outfeed.incoming.article import message_id_problem, printable_id
 from forebay.outfeed.incoming.feeders import RejectedIds
 from forebay.outfeed.incoming.intake import CheckResult, Intake, IntakeResult, Verdict
 from forebay.outfeed.incoming.nntp_input import Command, CommandReader
@@ -81,6 +81,8 @@ class ReplyBatch:
 
     answers: list[bytes] = field(default_factory=list)
     articles: list[bytes] = field(default_factory=list)
+    message_ids: list[bytes] = field(default_factory=list)
+    """For each item of `articles`, the message ID that its command has named."""
     closing: bool = False
     """Whether the connection closes after these replies."""
     securing: bool = False
@@ -101,9 +103,10 @@ class ReplyBatch:
         """Whether all replies are filled in."""
         return not self._reserved
 
-    def reserve(self, message_id: bytes, article: bytes) -> None:
-        """Add a placeholder for an article's reply. `message_id` is empty for IHAVE."""
-        self._reserved.append((len(self.answers), message_id))
+    def reserve(self, message_id: bytes, article: bytes, *, is_streamed: bool) -> None:
+        """Add a placeholder for the reply to an article. `is_streamed` is True for TAKETHIS, and False for IHAVE."""
+        self._reserved.append((len(self.answers), message_id if is_streamed else b""))
+        self.message_ids.append(message_id)
         self.answers.append(b"")
         self.articles.append(article)
 
@@ -180,8 +183,10 @@ class NntpServer:
     def settle(self, batch: ReplyBatch, results: Sequence[IntakeResult]) -> None:
         """Complete a batch's replies from the results of storing its articles, and remember the rejected IDs."""
         batch.fill(results)
-        for message_id in [result.message_id for result in results if result.reason]:
-            self._remember_rejected(message_id)
+        for named, result in zip(batch.message_ids, results, strict=True):
+            # An article with another ID says nothing about the article that the command names.
+            if result.reason and result.message_id == named:
+                self._remember_rejected(named)
 
     def _remember_rejected(self, message_id: bytes) -> None:
         if not message_id_problem(message_id):
@@ -226,8 +231,7 @@ class NntpServer:
 
     def _reject(self, start: bytes, command: Command, reason: str, batch: ReplyBatch) -> None:
         self._intake.reject(command.argument, reason)
-        if command.error:  # not after a mismatch, which says nothing about the article that the command names
-            self._remember_rejected(command.argument)
+        self._remember_rejected(command.argument)
         batch.answers.append(_line(start, reason))
 
     def _answer_checks(self, checks: list[tuple[int, bytes]], batch: ReplyBatch) -> None:
@@ -244,18 +248,18 @@ class NntpServer:
         _, message_id, body, error = command
         if not message_id:
             batch.answers.append(_line(b"501", error or "TAKETHIS needs a message-id"))
-        elif problem := error or _upload_problem(message_id, body or b""):
+        elif problem := error or message_id_problem(message_id):
             self._reject(b"439 " + _echo(message_id), command, problem, batch)
         else:
-            batch.reserve(message_id, body or b"")
+            batch.reserve(message_id, body or b"", is_streamed=True)
 
     def _ihave(self, command: Command, batch: ReplyBatch) -> None:
         message_id = command.argument
         if command.body is not None:
-            if problem := command.error or _upload_problem(message_id, command.body):
-                self._reject(b"437", command, problem, batch)
+            if command.error:
+                self._reject(b"437", command, command.error, batch)
             else:
-                batch.reserve(b"", command.body)
+                batch.reserve(message_id, command.body, is_streamed=False)
         elif not message_id:
             batch.answers.append(_line(b"501", "IHAVE needs a message-id"))
         elif problem := message_id_problem(message_id):
@@ -320,22 +324,6 @@ class NntpServer:
     def _quit(self, _: Command, batch: ReplyBatch) -> None:
         batch.answers.append(b"205 bye\r\n")
         batch.closing = True
-
-
-def _upload_problem(message_id: bytes, body: bytes) -> str:
-    """Return why an uploaded article does not match the message ID in its NNTP command, or "".
-
-    An invalid message ID is also reported. The rest of the article is validated later.
-    """
-    if problem := message_id_problem(message_id):
-        return problem
-    # Fast path: the first occurrence of the message ID is nearly always its header.
-    first = body.find(message_id, 0, body.find(b"\r\n\r\n"))
-    line_start = body.rfind(b"\n", 0, first) + 1
-    if first >= 0 and body[line_start:first].lower() == b"message-id: ":
-        return ""
-    stated = stated_message_id(body)
-    return "header Message-ID does not match the command's message-id" if stated and stated != message_id else ""
 
 
 def _line(start: bytes, text: str) -> bytes:

@@ -20,7 +20,7 @@ class Collector:
     def wanted(self, message_ids):
         return [CheckResult.HAVE if message_id in self.stored else CheckResult.SEND for message_id in message_ids]
 
-    async def take(self, articles):
+    async def take(self, articles, message_ids):
         return [self.verdict_for(article) for article in articles]
 
     def verdict_for(self, wire):

@@ -26,7 +26,7 @@ class ScriptedIntake:
         self.asked.append(list(message_ids))
         return [self.want] * len(message_ids)
 
-    async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
+    async def take(self, articles: Sequence[bytes], message_ids: Sequence[bytes]) -> list[IntakeResult]:
         raise NotImplementedError
 
 
@@ -163,12 +163,6 @@ def test_intake_verdicts_map_to_takethis_and_ihave_replies(server, result, taket
         (b"TAKETHIS\r\n" + ARTICLE, b"501 TAKETHIS needs a message-id"),
         (b"TAKETHIS <" + b"x" * 600 + b"@b>\r\n" + ARTICLE, b"501 line is over"),
         (b"TAKETHIS <no-at>\r\n" + ARTICLE, b"439 <no-at> Message-ID has a syntax error"),
-        (b"TAKETHIS <c@d>\r\n" + ARTICLE, b"439 <c@d> header Message-ID does not match"),
-        (b"TAKETHIS <c@d>\r\nX-Old-Message-ID: <c@d>\r\n" + ARTICLE, b"439 <c@d> header Message-ID does not match"),
-        (
-            b"TAKETHIS <c@d>\r\n" + ARTICLE.replace(b"text", b"Message-ID: <c@d>"),
-            b"439 <c@d> header Message-ID does not match",
-        ),
         (b"TAKETHIS <a@b>\r\n" + b"x" * 1000 + b"\r\n.\r\n", b"439 <a@b> article of 1005 bytes is over the limit"),
     ],
 )
@@ -179,28 +173,9 @@ def test_invalid_takethis_is_rejected_and_the_next_command_is_answered(server, t
     assert batch.answers[1].startswith(b"111")
 
 
-@pytest.mark.parametrize(
-    "article",
-    [
-        b"message-id: <a@b>\r\n\r\n.\r\n",
-        b"References: <a@b>\r\nMessage-ID: <a@b>\r\n\r\n.\r\n",
-        b"Message-ID:\r\n <a@b>\r\n\r\n.\r\n",
-        b"Message-ID: <a@b> \r\n\r\n.\r\n",
-        b"Subject: it has none, which the intake will say\r\n\r\n.\r\n",
-    ],
-)
-def test_takethis_tolerates_variants_of_the_message_id_header(server, article):
-    assert only(server.receive(b"TAKETHIS <a@b>\r\n" + article)).articles == [article]
-
-
 def test_protocol_level_rejections_are_reported_to_the_intake(server, intake):
-    answer(server, b"CHECK <no-at>\r\nTAKETHIS <c@d>\r\n" + ARTICLE)
-    assert [message_id for message_id, _ in intake.rejected] == [b"<no-at>", b"<c@d>"]
-
-
-def test_takethis_id_is_compared_only_with_the_message_id_header(server):
-    article = b"References: <c@d>\r\nMessage-ID: <a@b>\r\n\r\nMessage-ID: <c@d>\r\n.\r\n"
-    assert only(server.receive(b"TAKETHIS <c@d>\r\n" + article)).answers[0].startswith(b"439 <c@d> header Message-ID")
+    answer(server, b"CHECK <no-at>\r\nTAKETHIS <c>\r\n" + ARTICLE)
+    assert [message_id for message_id, _ in intake.rejected] == [b"<no-at>", b"<c>"]
 
 
 def test_full_intake_answers_the_first_pending_takethis_with_400_and_closes(server):
