@@ -9,7 +9,7 @@ spec:
     name: main
   storage:
     size: 1GiB
-    whenFull: drop-oldest # so that the backlog of a dead peer cannot stop the other
+    whenFull: refuse # the default: a full volume stops the intake, and no article is dropped
   listeners:
     grpc: {port: 7119}
     nntp: {port: 7120}

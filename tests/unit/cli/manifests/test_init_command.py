@@ -37,6 +37,11 @@ def test_init_writes_valid_manifests_for_each_single_service(demo, name):
     assert kinds(demo) == {KINDS[name]}
 
 
+def test_no_example_outfeed_drops_articles_from_a_full_volume(demo):
+    init(["outfeed", "demo"])
+    assert {each.spec.storage.when_full.value for each in service_resources(read_files([demo]))} == {"refuse"}
+
+
 def test_the_shovel_example_includes_its_stores(demo):
     init(["shovel", "demo"])
     assert kinds(demo) == {"Shovel", "Store"}
