@@ -30,6 +30,7 @@ from forebay.outfeed.log.outcome_files import DIRECTORY as OUTCOMES
 from forebay.outfeed.log.outcome_files import OutcomeLogSettings
 from forebay.outfeed.log.outcome_log import OutcomeLog
 from forebay.outfeed.log.unsynced_tail import restore_tail
+from forebay.outfeed.paused_peers import PausedPeers
 from forebay.runtime.allocator import reuse_large_buffers
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import SettingsError
@@ -55,6 +56,7 @@ class ArticleStorage:
     reserve: Reserve
     reclaimer: Reclaimer
     finder: ArticleFinder
+    paused: PausedPeers
 
     @classmethod
     async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
@@ -74,6 +76,7 @@ class ArticleStorage:
         fault = DiskFault()
         with ExitStack() as on_error:
             disk, reserve = RealDisk(directory / "messages"), Reserve.in_directory(directory)
+            paused = PausedPeers(RealDisk(directory), reserve)
             store = MessageStore.open(disk, index=BufferedIndex, reserve=reserve, fault=fault, damage=damage)
             on_error.callback(store.close)
             feed = RealDisk(directory / "feed")
@@ -95,7 +98,7 @@ class ArticleStorage:
             "article storage opened", articles=store.stats.messages, missing=len(missing), damage=list(feedlog.damage)
         )
         reclaimer = Reclaimer(disk, [store], IndexUsage(), reserve)
-        return cls(directory, store, feedlog, history, outcomes, BodyCache(store), reserve, reclaimer, finder)
+        return cls(directory, store, feedlog, history, outcomes, BodyCache(store), reserve, reclaimer, finder, paused)
 
     @property
     def fault(self) -> DiskFault:

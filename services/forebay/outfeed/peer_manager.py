@@ -16,8 +16,8 @@ from forebay.outfeed.peering.flow import PeerContext
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_options import PeerOptions
 from forebay.runtime.clock import Clock, wall_ms
-from forebay.runtime.errors import FieldViolation, NotFoundError, Resource
-from forebay.runtime.tasks import Supervisor
+from forebay.runtime.errors import FieldViolation, NotFoundError, Resource, UnavailableError
+from forebay.runtime.tasks import Supervisor, finished
 from forebay.spill import Change, Spill, SpillError, StateEvent
 
 log = structlog.stdlib.get_logger(__name__)
@@ -55,6 +55,7 @@ class PeerManager:
         self._peers: dict[str, Peer] = {}
         self._names: dict[str, str] = {}
         """The most recent name of each peer that this process has run, by the ID of its stored articles."""
+        self._pausing = asyncio.Lock()
         self._pacer = DropPacer()
         self._cutoff = 0
         """The feed log sequence number below which articles have been dropped to free disk space.
@@ -110,6 +111,23 @@ class PeerManager:
         self._purge_needed = True
         return violations
 
+    async def set_paused(self, peer: Peer, is_paused: bool) -> None:
+        """Pause or resume a peer, also for later runs of the service. Raises `UnavailableError` if the disk fails."""
+        try:
+            # A cancelled call must not leave the peer in another state than the stored one.
+            await finished(self._store_pause(peer.options.data_id, is_paused))
+        except OSError as error:
+            problem = f"the {'pause' if is_paused else 'end of the pause'} cannot be stored ({error.strerror})"
+            raise UnavailableError(f"peer {peer.options.name}: {problem}: check the Outfeed's volume") from error
+
+    async def _store_pause(self, data_id: str, is_paused: bool) -> None:
+        paused = self._storage.paused
+        async with self._pausing:
+            await asyncio.to_thread(paused.add if is_paused else paused.discard, data_id)
+            for peer in self._peers.values():  # A new configuration may have replaced the peer meanwhile.
+                if peer.options.data_id == data_id:
+                    (peer.pause if is_paused else peer.resume)()
+
     def stored(self) -> list[str]:
         """Return the storage IDs of all peers in the feed log, including the peers that no longer run."""
         return list(self._storage.feedlog.peers)
@@ -131,6 +149,8 @@ class PeerManager:
 
         Its Redis streams are deleted once Redis is available. Raises `DiskFullError`.
         """
+        if data_id in self._storage.paused:
+            await self._store_pause(data_id, is_paused=False)
         if data_id in self._storage.feedlog.peers:
             async for keys in self._storage.feedlog.remove_peer(data_id):
                 self._storage.store.remove(keys)
@@ -168,6 +188,7 @@ class PeerManager:
             peer = self._peers.get(option.name)
             if peer is None:
                 peer = Peer(option, numbers[option.data_id], self._shared, self._spill, self._clock)
+                peer.paused_by_call = option.data_id in self._storage.paused
                 self._peers[option.name] = peer
                 self._cutoff = 0  # a reattached peer may need articles before it
                 peer.start(self._tasks)

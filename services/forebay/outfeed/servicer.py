@@ -123,7 +123,7 @@ class OutfeedServicer(OutfeedServiceServicer):
     async def Pause(self, request: pb.PauseRequest, context: Context) -> pb.PauseResponse:
         """Stop sending to a peer."""
         peer = _configured(self.peers)[request.peer]
-        peer.pause()
+        await _configured(self.peers).set_paused(peer, True)
         return pb.PauseResponse(peer=self._status(peer))
 
     async def Resume(self, request: pb.ResumeRequest, context: Context) -> pb.ResumeResponse:
@@ -133,7 +133,7 @@ class OutfeedServicer(OutfeedServiceServicer):
             raise FailedPreconditionError(
                 f"peer {request.peer} is paused by its Peerfeed: set spec.pause to false", reason="PAUSED_BY_SPEC"
             )
-        peer.resume()
+        await _configured(self.peers).set_paused(peer, False)
         return pb.ResumeResponse(peer=self._status(peer))
 
     async def Flush(self, request: pb.FlushRequest, context: Context) -> pb.FlushResponse:

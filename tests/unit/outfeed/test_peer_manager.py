@@ -1,16 +1,22 @@
 """All peers: added, changed and detached as the configuration says."""
 
+import asyncio
+import errno
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 
+from forebay.msgstore import RealDisk
 from forebay.outfeed.incoming.intake import Verdict
 from forebay.outfeed.peer_manager import PeerManager
+from forebay.outfeed.peering.peer import PAUSED_BY_CALL
 from forebay.outfeed.sending.feed import Outcome
-from forebay.runtime.errors import NotFoundError
+from forebay.runtime.errors import NotFoundError, UnavailableError
 from forebay.spill import Change, SpillFullError
 from support.common.fake_clock import settle
 from support.common.manifests import peer_options
+from support.outfeed.component_harness import open_component_harness
 from support.outfeed.peerfeed_harness import IDLE
 
 
@@ -165,3 +171,58 @@ async def test_articles_pending_at_startup_are_counted_as_offered(harness, fake_
     await settle(IDLE)
     counters = again["a"].feed.counters
     assert (counters.offered, counters.queued, counters.imbalance) == (2, 2, 0)
+
+
+@pytest.mark.parametrize("calls", [[True], [True, True], [False], [True, False]], ids=str)
+async def test_pause_lasts_across_a_restart_until_resume(tmp_path, fake_connections, calls):
+    async with open_component_harness(tmp_path) as before:
+        await before.add("a", "b")
+        for is_paused in calls:
+            await before.peers.set_paused(before.peers["a"], is_paused)
+    fake_connections.created.clear()
+
+    async with open_component_harness(tmp_path) as after:
+        await after.add("a", "b")
+
+        assert [peer.pool.held for peer in after.peers] == [PAUSED_BY_CALL if calls[-1] else "", ""]
+        assert len(fake_connections.created) == (1 if calls[-1] else 2)
+
+
+async def test_pause_stays_with_detached_articles_and_is_deleted_with_them(harness, fake_connections):
+    await harness.add("a")
+    data_id = harness.peers["a"].options.data_id
+    await harness.peers.set_paused(harness.peers["a"], True)
+
+    await harness.add()
+    await harness.add("a")
+    assert harness.peers["a"].paused_by_call
+
+    await harness.add()
+    await harness.peers.erase(data_id)
+    await harness.add("a")
+    assert not harness.peers["a"].paused_by_call
+
+
+async def test_cancelled_pause_leaves_the_peer_in_its_stored_state(harness, fake_connections):
+    await harness.add("a")
+    peer = harness.peers["a"]
+    pausing = asyncio.create_task(harness.peers.set_paused(peer, True))
+    await asyncio.sleep(0)
+
+    pausing.cancel()
+    await asyncio.wait([pausing])
+
+    assert pausing.cancelled()
+    assert (peer.paused_by_call, peer.options.data_id in harness.storage.paused) == (True, True)
+
+
+async def test_pause_that_cannot_be_stored_is_refused(harness, fake_connections):
+    await harness.add("a")
+
+    with (
+        patch.object(RealDisk, "create", side_effect=OSError(errno.EIO, "Input/output error")),
+        pytest.raises(UnavailableError, match=r"peer a: the pause cannot be stored \(Input/output error\)"),
+    ):
+        await harness.peers.set_paused(harness.peers["a"], True)
+
+    assert not harness.peers["a"].paused_by_call

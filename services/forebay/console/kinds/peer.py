@@ -103,7 +103,7 @@ async def dead_letters(call: Call) -> Table:
 async def pause(call: Call) -> str:
     """Stop sending to a peer."""
     await call.session.client(OutfeedClient).pause(call.item.ref.name)
-    return "Sending is paused until you resume it or the Outfeed restarts. Articles wait in the backlog."
+    return "Sending is paused until you resume it. Articles wait in the backlog."
 
 
 async def resume(call: Call) -> str:

@@ -136,8 +136,7 @@ class OutfeedServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Pause(self, request, context):
-        """Stops sending to a peer until Resume or a service restart. Its articles are kept in its backlog. To pause
-        permanently, set the Peerfeed's `spec.pause`.
+        """Stops sending to a peer until Resume, also across restarts. Its articles are kept in its backlog.
         Repeat: safe. Deadline: the change may still take effect.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
