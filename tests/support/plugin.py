@@ -120,6 +120,14 @@ def _default_fork_support_in_subprocesses() -> None:
 
 
 @pytest.fixture(scope="session", autouse=True)
+def _temporary_state_directory(tmp_path_factory: pytest.TempPathFactory):
+    """Keep the journals of `forebay channel` out of the user's home."""
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
 def _skip_system_ca_bundle():
     """Save the 50 ms that each default TLS context of this process would spend on CAs that no test server uses."""
     system_bundle = os.environ.get("SSL_CERT_FILE")

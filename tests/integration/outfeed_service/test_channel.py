@@ -236,6 +236,30 @@ async def test_channel_offers_article_files_by_path_and_reports_missing_ones(out
     assert peer.articles == {article.message_id: article.wire for article in articles}
 
 
+async def test_channel_without_options_keeps_its_input_through_an_outage(outfeed, peer, tmp_path, monkeypatch):
+    outfeed.peer("east", peer.port)
+    articles = list(synthetic(20, 500))
+    spool = tmp_path / "old spool"
+    (spool / "test").mkdir(parents=True)
+    for number, article in enumerate(articles):
+        (spool / f"test/{number}").write_bytes(article.wire)
+    lines = "".join(f"test/{number}\n" for number in range(20)).encode()
+    monkeypatch.setenv("XDG_STATE_HOME", str(spool / "test/0"))
+    status, errors = await run_channel(outfeed, lines)
+    assert status != 0
+    assert b"Pass --journal" in errors
+
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    status, errors = await run_channel(outfeed, lines, "--articles", spool, "--grace", "1s")
+    assert status == 1
+    assert b"20 articles were not confirmed" in errors
+    await outfeed.start()
+
+    assert (await run_channel(outfeed, b""))[0] == 0
+    await outfeed.drained("east")
+    assert peer.articles == {article.message_id: article.wire for article in articles}
+
+
 @pytest.mark.parametrize("form", ["wire", "unix"])
 async def test_channel_article_option_reads_one_article_from_stdin(outfeed, peer, form):
     outfeed.peer("east", peer.port)

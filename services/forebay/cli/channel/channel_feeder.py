@@ -4,7 +4,7 @@ import asyncio
 import math
 from collections import deque
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, closing
 from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
@@ -13,6 +13,7 @@ import structlog
 
 from forebay.cli.blocking_input import STANDARD_INPUT, read_input
 from forebay.cli.channel.batch_files import BatchFiles
+from forebay.cli.channel.default_journals import DefaultJournals, PortableLines
 from forebay.cli.channel.journal import Journal
 from forebay.cli.channel.journaled_input import JournaledInput
 from forebay.cli.channel.lines import ArticleRef, Instruction, LineSource, is_instruction, read_line
@@ -33,8 +34,7 @@ IGNORED_INSTRUCTIONS = frozenset({"newgroup", "rmgroup", "reload"})
 RETRY_FOREVER = OfferSettings(retry_timeout=math.inf)
 """Client settings with which the channel retries an offer of articles indefinitely.
 
-No input is lost while the outfeed is unavailable. It waits in the channel's journal file or, without a journal, in
-INN's innd.
+No input is lost while the outfeed is unavailable. It waits in the channel's journal file.
 """
 log = structlog.stdlib.get_logger(__name__)
 
@@ -62,11 +62,15 @@ class ChannelFeeder:
         *,
         follow_sites: bool = False,
         batches: BatchFiles | None = None,
+        others: DefaultJournals | None = None,
     ) -> None:
         """Create a feeder that offers the articles named in `lines` to an outfeed.
 
         With `follow_sites`, an article goes to the peers (INN sites) that its input line names, regardless of the
         filters in their Peerfeeds.
+
+        Omit `journal` only for lines that stay in a file of their own. With `others`, the feeder also offers the lines
+        that other channels have left there, and `lines` must be `PortableLines`.
         """
         self.accepted = 0
         self.rejected = 0
@@ -78,11 +82,11 @@ class ChannelFeeder:
         """Number of lines that were invalid or named an oversized or unreadable article."""
         self._client = client
         self._spool = spool
-        self._journal = journal
-        self._journaled = JournaledInput(lines, journal, batches) if journal else None
+        self._journaled = JournaledInput(lines, journal, batches, others) if journal else None
         self._lines = self._journaled or lines
         self._interrupted = False
         self._follow_sites = follow_sites
+        self._reads_sites = follow_sites or others is not None
         self._warned_of_sites = False
         self._unread: deque[str] = deque()
         self._reading: deque[str] = deque()
@@ -164,9 +168,9 @@ class ChannelFeeder:
     def _remedy(self, is_journaled: bool) -> str:
         if is_journaled:
             return "They are in the journal and will be offered first at the next start."
-        if self._journal:
+        if self._journaled:
             return "Some will not be offered again, because the journal cannot be written. Free disk space."
-        return "They will not be offered again. Use --journal to keep unconfirmed articles."
+        return "Run the command again."
 
     # Input
 
@@ -191,12 +195,12 @@ class ChannelFeeder:
                     log.warning("skipping an article that exceeds the gRPC size limit", line=line, size=len(article))
                 else:
                     self._sent.append(line)
-                    yield self._addressed(article, reference) if self._follow_sites else article
+                    yield self._addressed(article, reference) if self._reads_sites else article
 
     def _addressed(self, article: bytes, reference: ArticleRef) -> bytes:
         if sites := reference.sites:
             return AddressedArticle(article, map(resource_name, sites))
-        if not self._warned_of_sites:
+        if self._follow_sites and not self._warned_of_sites:
             self._warned_of_sites = True
             log.warning("lines without sites are routed by the Peerfeeds' rules: use Wnm*", line=reference.line)
         return article
@@ -284,16 +288,23 @@ async def run_channel(
     """Run `forebay channel`: offer the articles named on standard input to the outfeed.
 
     When the input ends or SIGTERM arrives, it waits for the outstanding confirmations. Raises `IncompleteError` if some
-    do not arrive.
+    do not arrive. Without the path of a `journal`, it uses one of the `DefaultJournals`.
     """
     batches = BatchFiles(batch) if batch else None
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(OutfeedClient.connect(target.address, target.tls))
         signals = await stack.enter_async_context(Signals())
-        kept = await stack.enter_async_context(Journal(journal)) if journal else None
-        lines = StandardInput()
-        lines.start()
-        feeder = ChannelFeeder(client, spool, lines, kept, follow_sites=follow_sites, batches=batches)
+        source = StandardInput()
+        lines: LineSource = source
+        others = None
+        if journal:
+            kept = await stack.enter_async_context(Journal(journal))
+        else:
+            others = DefaultJournals(target.address)
+            kept = stack.enter_context(closing(others.open_first_free()))
+            lines = PortableLines(source, spool.directory, follow_sites=follow_sites)
+        source.start()
+        feeder = ChannelFeeder(client, spool, lines, kept, follow_sites=follow_sites, batches=batches, others=others)
         stopping = asyncio.ensure_future(_stop_upon(signals, feeder))
         stack.callback(stopping.cancel)
         await feeder.run(target.grace)

@@ -19,7 +19,8 @@ def channel(
             "--journal",
             metavar="FILE",
             dir_okay=False,
-            help="File that records unconfirmed input lines. They are offered first at the next start.",
+            help="File that records unconfirmed input lines. They are offered first at the next start. "
+            "Default: a file for this address in $XDG_STATE_HOME/forebay/channel or ~/.local/state/forebay/channel.",
         ),
     ] = None,
     grace: Annotated[
@@ -58,7 +59,7 @@ def channel(
             "--batch",
             metavar="FILE",
             dir_okay=False,
-            help="innd's batch file for this feed. At the start, its lines are moved into the journal.",
+            help="innd's batch file for this feed. At the start, its lines are moved into the --journal file.",
         ),
     ] = None,
 ) -> None:
@@ -72,8 +73,8 @@ def channel(
     apply to. If the feed is an exploder (Tx), innd sends such commands when you run `ctlinnd send`, flush, drop or
     begin.
 
-    While the outfeed is unavailable, the input is saved in the --journal file. Without a journal, no input is read
-    until the outfeed is back.
+    Each line stays in a journal until the outfeed has confirmed its article. Without --journal, the channel takes the
+    first journal of its address that is not in use, and also offers the lines that other channels have left in theirs.
     """
     from forebay.cli.async_runner import run_call, run_loop
     from forebay.cli.channel.channel_feeder import ChannelTarget, offer_article, run_channel
@@ -86,7 +87,7 @@ def channel(
     if backlog and journal:
         raise InputError("--backlog needs no journal, because its files are not changed", "Remove --journal.")
     if batch and not journal:
-        raise InputError("--batch moves the file's lines into the journal", "Add --journal.")
+        raise InputError("--batch needs a journal that only this feed uses", "Add --journal.")
     if batch and journal and batch.resolve() == journal.resolve():
         raise InputError(f"--batch and --journal are both {batch}", "Give the journal a file of its own.")
     configure_logs("warning")

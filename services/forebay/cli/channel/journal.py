@@ -29,7 +29,7 @@ log = structlog.stdlib.get_logger(__name__)
 class Journal:
     """A file that queues the input lines of `forebay channel` until the outfeed confirms their articles.
 
-    It is locked, so a second channel process waits until the first exits.
+    It is locked, so that only one channel process uses it at a time.
 
     Entries survive a process crash but not a machine crash, which would also lose the pipe from innd.
     """
@@ -49,8 +49,8 @@ class Journal:
         self._compacted_offset = 0
 
     async def __aenter__(self) -> Self:
-        """Lock and open the journal. Raises `OSError`."""
-        self._lock = os.open(self.beside("lock"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
+        """Lock and open the journal, after waiting for any channel that is using it. Raises `OSError`."""
+        self._open_lock()
         await in_daemon_thread(partial(fcntl.flock, self._lock, fcntl.LOCK_EX))
         self._open()
         self._count_lines()
@@ -59,8 +59,30 @@ class Journal:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        os.close(self._file)
+        self.close()
+
+    def try_open(self) -> bool:
+        """Lock and open the journal, or return False if a channel is using it. Raises `OSError`."""
+        self._open_lock()
+        try:
+            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            self._open()
+            self._count_lines()
+        except OSError as error:
+            self.close()
+            if isinstance(error, BlockingIOError):
+                return False
+            raise
+        return True
+
+    def close(self) -> None:
+        """Close the journal, and release its lock."""
+        if self._file >= 0:
+            os.close(self._file)
         os.close(self._lock)
+
+    def _open_lock(self) -> None:
+        self._lock = os.open(self.beside("lock"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
 
     def beside(self, suffix: str) -> Path:
         """Return the journal's path with `.suffix` appended, for an auxiliary file such as its lock."""

@@ -11,12 +11,15 @@ from contextlib import suppress
 import structlog
 
 from forebay.cli.channel.batch_files import BatchFiles, report_cut
+from forebay.cli.channel.default_journals import DefaultJournals
 from forebay.cli.channel.journal import Journal
 from forebay.cli.channel.lines import LineSource, UnendedLine, is_instruction
 
 RETRY_SECONDS = 1.0
 """Time between attempts to write to a full disk."""
 BATCH_RETRY_SECONDS = 30.0
+TAKEOVER_SECONDS = 5.0
+"""Time between two searches for default journals that other channels have left with lines in them."""
 MAX_INSTRUCTIONS = 10_000
 """Maximum number of innd commands, such as `!flush`, that wait in memory. Reading pauses at this limit."""
 MAX_LINES_AFTER_STOP = 10_000
@@ -37,11 +40,18 @@ class JournaledInput:
     `take` is called.
     """
 
-    def __init__(self, source: LineSource, journal: Journal, batches: BatchFiles | None = None) -> None:
+    def __init__(
+        self,
+        source: LineSource,
+        journal: Journal,
+        batches: BatchFiles | None = None,
+        others: DefaultJournals | None = None,
+    ) -> None:
         self.ended = source.ended
         self._source = source
         self._journal = journal
         self._batches = batches
+        self._others = others
         self._instructions: deque[tuple[int, str]] = deque()
         """Commands that wait to be run, each with the number of journal lines that precede it."""
         self._unwritten: list[str] = []
@@ -54,7 +64,9 @@ class JournaledInput:
         self._is_stopped = False
         self._added = asyncio.Event()
         self._taken = asyncio.Event()
-        self._tasks = [asyncio.ensure_future(self._move_batches()), asyncio.ensure_future(self._follow())]
+        self._tasks = [
+            asyncio.ensure_future(work) for work in (self._move_batches(), self._take_over(), self._follow())
+        ]
         self._following = self._tasks[-1]
         self._following.add_done_callback(lambda _: self._added.set())
 
@@ -195,3 +207,17 @@ class JournaledInput:
             finally:
                 self._added.set()
             await asyncio.sleep(BATCH_RETRY_SECONDS)
+
+    async def _take_over(self) -> None:
+        """Move the lines that other channels have left into the journal: at the start, and until the input ends."""
+        while self._others:
+            try:
+                self._others.move_into(self._journal)
+                delay = TAKEOVER_SECONDS
+            except OSError as error:
+                log.warning("cannot take over the journal of an earlier channel; will retry", problem=str(error))
+                delay = BATCH_RETRY_SECONDS
+            self._added.set()
+            await asyncio.sleep(delay)
+            if self.ended.is_set():
+                return

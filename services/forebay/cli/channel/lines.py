@@ -1,12 +1,16 @@
 """Parses the lines that innd writes to a channel: article references and commands."""
 
 import asyncio
+import os
 import re
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Protocol
+from urllib.parse import unquote_to_bytes
 
 INSTRUCTION = "!"
 MAX_LINE_BYTES = 1 << 20
+_FILE_URI = "file://"
 _TOKEN = re.compile(r"@[0-9A-Fa-f]{36}@")
 
 
@@ -37,7 +41,7 @@ class ArticleRef:
     """A reference to an article in INN's spool."""
 
     location: str
-    """Storage token or file path."""
+    """Storage token, file path or `file:` URI."""
     line: str
     """The original input line."""
 
@@ -64,6 +68,13 @@ class ArticleRef:
     def is_token(self) -> bool:
         """Whether `location` is an INN storage token (INN's key for an article) rather than a file path."""
         return self.location.startswith("@")
+
+    @property
+    def path(self) -> Path:
+        """The article's file, if `location` is not a storage token. The path can be relative."""
+        if self.location.startswith(_FILE_URI):
+            return Path(os.fsdecode(unquote_to_bytes(os.fsencode(self.location.removeprefix(_FILE_URI)))))
+        return Path(self.location)
 
 
 @dataclass(frozen=True, slots=True)

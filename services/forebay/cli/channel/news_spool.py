@@ -32,7 +32,7 @@ class NewsSpool:
     def __init__(self, sm: Path = SM, directory: Path = Path()) -> None:
         """Create a reader that runs the program `sm`, and resolves relative article paths against `directory`."""
         self._sm = sm
-        self._directory = directory
+        self.directory = directory
 
     async def read(self, articles: Sequence[ArticleRef]) -> list[bytes | OSError | None]:
         """Read articles from INN's spool, and return one result for each.
@@ -44,7 +44,7 @@ class NewsSpool:
         """
         stored = {article.location: article for article in articles if article.is_token}
         by_token = await self._by_tokens(list(stored.values())) if stored else {}
-        files = iter(await asyncio.to_thread(self._files, [ref.location for ref in articles if not ref.is_token]))
+        files = iter(await asyncio.to_thread(self._files, [ref.path for ref in articles if not ref.is_token]))
         return [by_token.get(article.location) if article.is_token else next(files) for article in articles]
 
     async def _by_tokens(self, articles: Sequence[ArticleRef]) -> dict[str, bytes]:
@@ -86,12 +86,12 @@ class NewsSpool:
         found = [normalize_article(article + TERMINATOR) for article in out.split(TERMINATOR)[:-1]]
         return found, not problem and process.returncode in (0, 1)
 
-    def _files(self, paths: Sequence[str]) -> list[bytes | OSError | None]:
-        return [self._file(location) for location in paths]
+    def _files(self, paths: Sequence[Path]) -> list[bytes | OSError | None]:
+        return [self._file(path) for path in paths]
 
-    def _file(self, location: str) -> bytes | OSError | None:
+    def _file(self, path: Path) -> bytes | OSError | None:
         try:
-            with (self._directory / location).open("rb") as file:
+            with (self.directory / path).open("rb") as file:
                 size = os.fstat(file.fileno()).st_size
                 # A read allocates its whole limit, and a device or a pipe has no size.
                 data = file.read(min(size or MAX_FILE_BYTES, MAX_FILE_BYTES) + 1)
@@ -99,5 +99,5 @@ class NewsSpool:
                 raise OSError(errno.EFBIG, f"the file is over the limit of {MAX_FILE_BYTES >> 20} MiB")
             return normalize_article(data)
         except OSError as error:
-            log.warning("cannot read an article file", path=location, problem=error.strerror)
+            log.warning("cannot read an article file", path=str(path), problem=error.strerror)
             return None if isinstance(error, FileNotFoundError) else error

@@ -109,7 +109,7 @@ async def test_an_instruction_that_fails_does_not_stop_the_feed(channel, client,
     assert client.offered == articles(1)
 
 
-async def test_channel_without_a_journal_reports_unconfirmed_articles_at_exit(channel, client, stdin):
+async def test_feeder_of_a_file_reports_unconfirmed_articles_at_exit(channel, client, stdin):
     task = await running(channel, grace=0.01)
     stdin.write(*article_lines(3))
     await settle(100)
@@ -118,7 +118,7 @@ async def test_channel_without_a_journal_reports_unconfirmed_articles_at_exit(ch
     stdin.end()
     with pytest.raises(IncompleteError, match="2 articles were not confirmed") as caught:
         await task
-    assert "--journal" in caught.value.remedy
+    assert caught.value.remedy == "Run the command again."
 
 
 async def test_unconfirmed_articles_are_journaled_and_offered_first_after_a_restart(client, stdin, tmp_path):
