@@ -9,11 +9,10 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.errors import translate_errors
 from forebay.conduit.request_parsing import parse_mode, parse_publisher, parse_qos, parse_queue, parse_resource
-from forebay.conduit.settings import ClientSettings
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.declarations import Resource, SimpleDeclaration, Subscriber
 from forebay.conduit.streams.publisher import Publisher
-from forebay.conduit.streams.subscriber_queue import BURST_SAMPLES, GuardedQueue, Slow, SubscriberQueue
+from forebay.conduit.streams.subscriber_queue import GuardedQueue, SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import AlreadyExistsError, NotFoundError, invalid_field
 
@@ -95,8 +94,7 @@ class DeclarationHandler:
         resource, (mode, period) = parse_resource(request), parse_mode(request)
         limit, slow = parse_queue(request, node.limits.queued_samples)
         guard = self._guard(request.guard)
-        is_default = slow is Slow.END and not request.queued_samples and limit == ClientSettings.queued_samples
-        queue = SubscriberQueue(limit, slow, node.limits.queued_bytes, BURST_SAMPLES if is_default else 0)
+        queue = SubscriberQueue(limit, slow, node.limits.queued_bytes)
 
         def make() -> Subscriber:
             subscriber = Subscriber(node.runtime, queue, str(resource), node.discards)

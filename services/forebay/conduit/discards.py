@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from forebay.conduit.streams.subscriber_queue import STALL_SECONDS, Slow
 from forebay.protocols.conduit.unmatched import DISCARD_REMEDY, DISCARDED, UNREAD, UNREAD_REMEDY
 from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
 
@@ -12,6 +13,7 @@ if TYPE_CHECKING:
     from forebay.runtime.clock import Clock
 
 OVERFLOW_REMEDY = "read faster, raise queued_samples, or choose another slow policy"
+STALL_REMEDY = f"read from a full queue at least every {STALL_SECONDS:g} s, or choose SLOW_HOLD or SLOW_DROP"
 UNCONFIRMED = "the node is stopping, and a subscriber may not have received its last samples"
 UNCONFIRMED_REMEDY = "read faster and cancel the call at the response with `last`, or use a durable subscription"
 
@@ -47,6 +49,11 @@ class DiscardReport:
         """Log the samples that may still be in transit when the node closes a subscriber's connection."""
         self._unconfirmed_log.warn(uri=uri, samples=samples, remedy=UNCONFIRMED_REMEDY)
 
-    def record_overflow(self, uri: str) -> None:
+    def record_overflow(self, uri: str, slow: Slow) -> None:
         """Log that a subscriber was ended because its queue overflowed."""
-        self._overflow_log.warn(uri=uri, remedy=OVERFLOW_REMEDY)
+        self._overflow_log.warn(uri=uri, remedy=overflow_remedy(slow))
+
+
+def overflow_remedy(slow: Slow) -> str:
+    """Return the remedy for a subscriber that was ended under the policy `slow`."""
+    return STALL_REMEDY if slow is Slow.PACE else OVERFLOW_REMEDY

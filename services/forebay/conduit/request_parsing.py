@@ -27,7 +27,7 @@ CONGESTIONS = {
     pb.CONGESTION_SPILL: Congestion.SPILL,
 }
 SLOW = {
-    pb.SLOW_UNSPECIFIED: Slow.END,
+    pb.SLOW_UNSPECIFIED: Slow.PACE,
     pb.SLOW_END: Slow.END,
     pb.SLOW_DROP: Slow.DROP,
     pb.SLOW_HOLD: Slow.HOLD,

@@ -256,6 +256,12 @@ class ConduitServicer(GeneratedServicer):
                 with suppress(NotFoundError):
                     node.attachments.undeclare(client, request.subscriber)
 
+    async def ReportProgress(self, request: pb.ReportProgressRequest, context: Context) -> pb.ReportProgressResponse:
+        """Record that the client is still handling the samples of one of its subscribers."""
+        node, client = self._client(request.client, context)
+        node.attachments.get(client, request.subscriber, Subscriber).queue.record_progress()
+        return pb.ReportProgressResponse()
+
     async def Pull(self, request: pb.PullRequest, context: Context) -> pb.PullResponse:
         """Ask the peer nodes to send the samples that they have buffered for one of the client's subscribers."""
         node, client = self._client(request.client, context)

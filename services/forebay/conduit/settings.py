@@ -26,10 +26,7 @@ class ClientSettings:
     subscribers: int = 10_000
     """Maximum subscribers of all clients together."""
     queued_samples: int = 16_384
-    """Maximum number of unread samples in a subscriber's queue.
-
-    If the subscriber uses the default queue settings, a burst may exceed this limit.
-    """
+    """Maximum number of unread samples in a subscriber's queue."""
     queued_bytes: int = 64 << 20
     """Size of a subscriber's unread samples at which its queue is full."""
     spill_buffer_bytes: int = 16 << 20

@@ -106,7 +106,7 @@ async def test_durable_delivery_waits_alone_and_is_stored_when_it_returns(condui
     assert await conduit.delete_subscription("kept") == 20
 
 
-@pytest.mark.parametrize("slow", [None, Slow.SLOW_DROP], ids=["end", "drop"])
+@pytest.mark.parametrize("slow", [Slow.SLOW_END, Slow.SLOW_DROP], ids=["end", "drop"])
 async def test_shared_request_does_not_overflow_a_small_queue_that_is_read(attachment, slow):
     subscription = await attachment.subscribe("/small", slow=slow, queued_samples=100)
     publisher = await attachment.publisher("/small")
@@ -124,11 +124,12 @@ async def test_shared_request_does_not_overflow_a_small_queue_that_is_read(attac
     [
         ("near", {}, False),
         ("near", {"slow": Slow.SLOW_HOLD, "queued_samples": 500}, False),
-        ("near", {"queued_samples": 500}, True),
+        ("near", {"queued_samples": 500}, False),
+        ("near", {"slow": Slow.SLOW_END}, True),
         ("near", {"slow": Slow.SLOW_DROP}, True),
         ("far", {}, True),
     ],
-    ids=["default", "hold", "limited", "drop", "remote"],
+    ids=["default", "hold", "limited", "end", "drop", "remote"],
 )
 @pytest.mark.parametrize("services", [""], indirect=True, ids=["current"])
 async def test_calls_are_answered_one_by_one_only_if_a_queue_may_overflow(

@@ -58,7 +58,7 @@ ASSIGNMENTS = {
         {
             "sender": "DeclarePublisher Publish GetPublisher DrainPublisher Answer",
             "sender receiver": "Attach DeclareResource DeclareSelection DeclareBinding DeclareToken Undeclare",
-            "receiver": "DeclareSubscriber Subscribe Pull Query CreateSubscription Consume Acknowledge",
+            "receiver": "DeclareSubscriber Subscribe ReportProgress Pull Query CreateSubscription Consume Acknowledge",
             "receiver viewer": "GetSubscription",
             "viewer": "GetNode WatchPeers ListDeclarations ListSubscriptions",
             "": "CloseSession DeleteSubscription",

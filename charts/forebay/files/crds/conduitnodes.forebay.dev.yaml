@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:479ca4925d3f65f525e6d9f114fec3e9e6c438d07b471b8c54365bd0f031156e
+    forebay.dev/checksum: sha256:32c72d5e700ba088dd3417b2752dd18efd43d741d68ba41564d1450431c53d52
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2553,10 +2553,9 @@ spec:
                     maximum: 4096
                     default: 256
                   queuedSamples:
-                    description: 'Maximum number of samples queued for one gRPC subscriber. Beyond it the subscriber''s `slow`
-                      option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the oldest samples, and
-                      `SLOW_HOLD` applies backpressure to the senders. If this limit has its default value, a `SLOW_END` subscriber
-                      that keeps reading may exceed it during a burst.'
+                    description: Maximum number of samples queued for one gRPC subscriber. Beyond it, publishers wait by default,
+                      and a subscriber that reads nothing for 30 seconds is ended. A subscriber can choose another policy
+                      with its `slow` option.
                     type: integer
                     minimum: 1
                     maximum: 1000000

@@ -68,7 +68,11 @@ ROLES: Mapping[str, Mapping[str, Methods]] = {
     },
     "ConduitNode": {
         SENDER: (*_DECLARE, *_PUBLISH_SAMPLES, *_methods(_CONDUIT, "Answer")),
-        RECEIVER: (*_DECLARE, *_methods(_CONDUIT, "DeclareSubscriber Subscribe Pull Query"), *_CONSUME_SAMPLES),
+        RECEIVER: (
+            *_DECLARE,
+            *_methods(_CONDUIT, "DeclareSubscriber Subscribe ReportProgress Pull Query"),
+            *_CONSUME_SAMPLES,
+        ),
         VIEWER: (
             *_methods(_CONDUIT, "GetNode WatchPeers ListDeclarations ListSubscriptions GetSubscription"),
             *_STATUS,

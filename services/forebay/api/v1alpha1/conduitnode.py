@@ -280,9 +280,8 @@ class ConduitLimits(Model):
     queued_samples: Annotated[int, Integer(1, 1_000_000, "samples")] = 16_384
     """Maximum number of samples queued for one gRPC subscriber.
 
-    Beyond it the subscriber's `slow` option applies: `SLOW_END` (the default) ends its stream, `SLOW_DROP` drops the
-    oldest samples, and `SLOW_HOLD` applies backpressure to the senders. If this limit has its default value, a
-    `SLOW_END` subscriber that keeps reading may exceed it during a burst.
+    Beyond it, publishers wait by default, and a subscriber that reads nothing for 30 seconds is ended. A subscriber can
+    choose another policy with its `slow` option.
     """
     queued_size: Annotated[int, Size("1KB", "16GiB")] = 64 * MEBIBYTE
     """Maximum total size of the samples queued for one gRPC subscriber.

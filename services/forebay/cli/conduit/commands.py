@@ -288,14 +288,14 @@ def sub(
         ),
     ] = ModeChoice.PUSH,
     slow: Annotated[
-        SlowChoice,
+        SlowChoice | None,
         typer.Option(
             "--slow",
             help="Policy when this command reads too slowly. `drop`: drop and count the oldest samples. "
-            "`hold`: apply backpressure to the senders, which also delays other subscribers. `end`: exit "
-            "with an error.",
+            "`hold`: make publishers wait, which also delays other subscribers. `end`: exit with an error. "
+            "Default: `hold`, and `end` after 30 seconds without reading. With `--join`, publishers always wait.",
         ),
-    ] = SlowChoice.DROP,
+    ] = None,
     durable: Annotated[
         str,
         typer.Option(

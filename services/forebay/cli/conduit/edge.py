@@ -12,7 +12,7 @@ from forebay.api.device_keys import DEVICE_KEY
 from forebay.api.text_file import UTF16_MARKS, decode_text
 from forebay.api.v1alpha1.conduitnode import DEVICE_NAME
 from forebay.cli.conduit.bridge import as_input_error, parse_key
-from forebay.cli.conduit.choices import CongestionChoice, ModeChoice
+from forebay.cli.conduit.choices import CongestionChoice, ModeChoice, SlowChoice
 from forebay.cli.conduit.publish import PublishCounts, PublishOptions, wait_for_subscribers
 from forebay.cli.conduit.subscribe import SamplePrinter, SubscribeOptions
 from forebay.cli.errors import IncompleteError, InputError
@@ -126,6 +126,8 @@ async def subscribe_embedded(options: SubscribeOptions, settings: ConduitNodeSet
     """Subscribe through an embedded node, which applies backpressure to the senders. Raises `InputError`."""
     if options.mode is ModeChoice.PULL:
         raise InputError("--mode pull needs a service", "Omit --join or --mode.")
+    if options.slow in (SlowChoice.DROP, SlowChoice.END):
+        raise InputError(f"--slow {options.slow} needs a service", "Omit --join or --slow.")
     printer = SamplePrinter(options, output)
     is_reading = True
 

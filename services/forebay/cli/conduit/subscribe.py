@@ -35,7 +35,7 @@ class SubscribeOptions:
     limit: int | None
     history: int
     mode: ModeChoice
-    slow: SlowChoice
+    slow: SlowChoice | None
     raw: bool = False
 
 
@@ -141,7 +141,7 @@ async def _print_subscription(
             options.pattern,
             mode=MODES[options.mode],
             history=options.history,
-            slow=SLOW[options.slow],
+            slow=SLOW[options.slow] if options.slow else None,
         )
         if options.mode is ModeChoice.PULL:
             await subscription.pull()
@@ -156,7 +156,7 @@ async def subscribe_durable(
     options: SubscribeOptions, name: str, address: str, tls: Path | None, output: Output, *, embedded: bool
 ) -> None:
     """Read a durable subscription, and acknowledge what has been printed. Raises `InputError`, `ServiceError`."""
-    if embedded or options.history or options.mode is ModeChoice.PULL or options.slow is not SlowChoice.DROP:
+    if embedded or options.history or options.mode is ModeChoice.PULL or options.slow:
         raise InputError("--durable cannot be combined with --join, --history, --mode or --slow")
     printer = SamplePrinter(options, output)
     async with durable_client(address, tls) as client:

@@ -29,6 +29,7 @@ from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.discovery import Discovery
 from forebay.protocols.conduit.transport.incarnation_counter import INCARNATIONS
 from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
+from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
@@ -44,6 +45,7 @@ if TYPE_CHECKING:
     from forebay.client.conduit.settings import ConduitNodeSettings
     from forebay.client.conduit.subscription import Callback
     from forebay.protocols.conduit.audience import Audience
+    from forebay.protocols.conduit.conduits.publisher import Publisher as PublisherState
     from forebay.protocols.conduit.conduits.publisher import Write
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.participant import Participant
@@ -564,7 +566,7 @@ class Node:
         return self._runtime.core.publisher(number).settings.reliable
 
     async def settled(self, number: int, position: int | None = None) -> int:
-        """Wait until the connected peers have acknowledged or refused a publisher's samples.
+        """Wait until the connected peers and this node's subscriptions have taken or refused a publisher's samples.
 
         Returns the total number of samples that the publisher has lost so far. Internal.
         """
@@ -572,12 +574,22 @@ class Node:
         counters, publisher = self._runtime.core.publisher(number), self._publishers[number]
         await self.until(lambda: not (self._open and publisher.aside))
         if not counters.removed:
-            await self._runtime.engine.settled(self._runtime.core.receipt(number, position))
+            await self._until_settled(counters, position)
         self._check_open()
         # Closing the publisher gives up its spilled samples.
         if counters.removed:
             raise UnknownPublisherError("the publisher was closed before its samples were acknowledged")
         return counters.lost
+
+    async def _until_settled(self, publisher: PublisherState, position: int | None) -> None:
+        core, engine = self._runtime.core, self._runtime.engine
+        receipt = core.receipt(publisher.number, position)
+        await engine.settled(receipt)
+        if publisher.removed or not (find_obstacle := core.local_receipt(publisher.number))():
+            return
+        await until_clear(lambda: None if publisher.removed else find_obstacle(), publisher.removal)
+        if self._open and not publisher.removed:
+            await engine.settled(receipt)  # A peer may have resumed meanwhile.
 
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
         """Move samples from a publisher's overflow buffer to its send window.

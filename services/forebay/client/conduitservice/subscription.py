@@ -9,6 +9,7 @@ from grpc.aio import AioRpcError
 
 from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
+from forebay.client.conduitservice.progress_reporter import ProgressReporter
 from forebay.client.errors import ClosedError
 from forebay.client.failures import explain
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
@@ -66,8 +67,8 @@ class Subscription:
         self.missed = 0
         """Number of samples that were dropped because the application read too slowly.
 
-        The node drops them under the policy `SLOW_DROP`. The client also drops samples beyond `MAX_KEPT_BYTES` when a
-        stream ends.
+        The node drops reliable samples only under the policy `SLOW_DROP`, and unreliable ones whenever its queue is
+        full. The client also drops samples beyond `MAX_KEPT_BYTES` when a stream ends.
         """
         self.interruptions = 0
         """Number of times that the subscription has reconnected.
@@ -100,19 +101,28 @@ class Subscription:
         self._is_closed = False
         self._waiting: deque[pb.Delivery] = deque()
         self._error: Exception | None = None
+        self._progress = ProgressReporter(self._report_progress)
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> pb.Delivery:
         """Wait for and return the next delivery."""
+        await self._progress.end_handling()
         try:
             await self._fill()
         except ClosedError:
             raise StopAsyncIteration from None
         delivery = self._waiting.popleft()
         self.unread -= len(delivery.samples)
+        self._progress.begin_handling()
         return delivery
+
+    async def _report_progress(self) -> None:
+        # Only the default policy has a time limit.
+        if self._call and not self._request().slow:
+            request = pb.ReportProgressRequest(client=self.client, subscriber=self.number)
+            await self._stub.ReportProgress(request, timeout=TIMEOUT)
 
     async def _fill(self) -> None:
         """Read from the Subscribe stream until at least one delivery is buffered."""
@@ -215,6 +225,7 @@ class Subscription:
         iteration after those samples. Internal: called by the client's session.
         """
         self._error = self._error or error
+        self._progress.cancel()
         self.lost()
         self._changed.set()
 

@@ -86,11 +86,12 @@ class SyncSubscription(SyncHandle[Subscription]):
         Applications get this object from `SyncAttachment.subscribe`.
         """
         super().__init__(target, owner)
+        target._progress.waits = False  # The application does not run on the event loop.
         self._receiver = Receiver(target, target._fill)
 
     @property
     def missed(self) -> int:
-        """Number of samples dropped because they were read too slowly, with `SLOW_DROP`."""
+        """Number of samples dropped because they were read too slowly: unreliable ones, or any with `SLOW_DROP`."""
         return self._target.missed
 
     @property

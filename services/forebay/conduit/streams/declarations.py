@@ -130,7 +130,7 @@ class Subscriber:
         self._discards.record_unconfirmed(self._resource, samples)
 
     def _end_after_delivery(self) -> None:
-        self._discards.record_overflow(self._resource)
+        self._discards.record_overflow(self._resource, self.queue.slow)
         asyncio.get_running_loop().call_soon(self.withdraw)
 
     def _report_if_abandoned(self) -> None:

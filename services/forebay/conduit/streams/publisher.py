@@ -147,7 +147,7 @@ class Publisher:
                 self._runtime.advance()
 
     async def _until_taken_locally(self) -> None:
-        await self._until_clear(lambda: self._runtime.core.local_obstacle(self.handle.settings.rid))
+        await self._until_clear(self._runtime.core.local_receipt(self.handle.number))
         await self._stored(self.handle.settings.rid)
 
     async def _until_clear(self, find_obstacle: Callable[[], Obstacle | None]) -> None:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from forebay.conduit.discards import OVERFLOW_REMEDY
+from forebay.conduit.discards import overflow_remedy
 from forebay.conduit.errors import stopping
+from forebay.conduit.streams.subscriber_queue import Slow
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import NotFoundError, ResourceExhaustedError
 from forebay.runtime.grpc.response_size import (
@@ -29,6 +30,13 @@ up.
 """
 BATCH_BYTES = 1024 * 1024
 """Approximate maximum bytes per response. A single sample may exceed it."""
+SMALL_BATCH, SMALL_BATCH_BYTES = 1024, 128 * 1024
+"""The limits of a response to a client that is behind, and that would be ended if it seemed to read nothing.
+
+Each response that gRPC accepts counts as progress, so a slow client shows progress more often with small ones.
+"""
+DELIVERY_SAMPLES = 100
+"""Maximum samples per delivery under the policy `Slow.PACE`. A client can report progress only between deliveries."""
 ENVELOPE_BYTES = 128
 """Upper bound on the protobuf overhead, in bytes, of a Subscribe response with a single sample."""
 
@@ -102,7 +110,7 @@ class SubscribeStream:
                 raise stopping()
             elif queue.overrun:
                 raise ResourceExhaustedError(
-                    f"the subscriber's queue overflowed: {OVERFLOW_REMEDY}",
+                    f"the subscriber's queue overflowed: {overflow_remedy(queue.slow)}",
                     reason="TOO_SLOW",
                 )
             elif self._subscriber.forgotten:
@@ -114,7 +122,9 @@ class SubscribeStream:
         queue = self._subscriber.queue
         if (size := queue.next_size + ENVELOPE_BYTES) > self._receive_limit:
             raise exceeds_receive_limit(size, self._receive_limit)
-        taken, missed = queue.drain(BATCH, BATCH_BYTES), queue.take_missed()
+        is_paced = queue.slow is Slow.PACE
+        limits = (SMALL_BATCH, SMALL_BATCH_BYTES) if is_paced and queue.is_behind else (BATCH, BATCH_BYTES)
+        taken, missed = queue.drain(*limits, DELIVERY_SAMPLES if is_paced else BATCH), queue.take_missed()
         if not (taken or missed):
             return None
         self._counters.missed += missed

@@ -18,21 +18,15 @@ if TYPE_CHECKING:
 
     from forebay.protocols.conduit.subscribers import Delivery
 
-BURST_SAMPLES = 131_072
-"""Number of samples by which a subscriber's default-sized queue may exceed its limit in a burst.
-
-The allowance is large enough for the biggest batch that a publisher can send, or for a sender's whole transmit window.
-"""
-STALL_SECONDS = 1.0
-"""Seconds that queued samples may go unread before the subscriber counts as stalled.
-
-The queue of a stalled subscriber may exceed its limit by at most the number of samples that it held before it stalled.
-"""
+STALL_SECONDS = 30.0
+"""Seconds for which a full queue may go unread under the policy `Slow.PACE`."""
 
 
 class Slow(Enum):
     """Policy for samples that arrive while the queue is full."""
 
+    PACE = "pace"
+    """Act as `HOLD` while the client reads, and as `END` once it has read nothing from a full queue for too long."""
     END = "end"
     """Stop accepting samples.
 
@@ -54,59 +48,38 @@ class SubscriberQueue(BufferedHandler):
     """
 
     def __init__(
-        self,
-        limit: int,
-        slow: Slow,
-        max_bytes: float = inf,
-        burst: int = 0,
-        now: Callable[[], float] = time.monotonic,
+        self, limit: int, slow: Slow, max_bytes: float = inf, now: Callable[[], float] = time.monotonic
     ) -> None:
-        """Create a queue that is full at `limit` samples or at `max_bytes` bytes.
-
-        As long as the client keeps reading, the queue accepts `burst` further samples. `slow` is the overflow policy.
-        """
+        """Create a queue that is full at `limit` samples or at `max_bytes` bytes. `slow` is the overflow policy."""
+        self.slow = slow
         self.wake: Callable[[], None] = _noop
         """Called when there is something to read."""
         self.on_overrun: Callable[[], None] = _noop
-        """A callback for when the queue overflows under the policy `Slow.END`.
+        """A callback for when an overflow ends the subscription.
 
         It runs synchronously, inside the call that delivers the excess samples.
         """
         self.overrun = False
-        """Whether the queue has overflowed under the policy `Slow.END`."""
+        """Whether an overflow has ended the subscription."""
         self.missed = 0
-        """Number of samples dropped under the policy `Slow.DROP` since the last `take_missed`."""
+        """Number of samples dropped since the last `take_missed`, by `Slow.DROP` or because they were unreliable."""
+        self.is_behind = False
+        """Whether the queue has been full since it was last empty."""
         self.samples = 0
         """Number of queued samples."""
         self.taken = 0
         """Number of samples accepted so far, including those that were dropped later."""
         self._limit = limit
-        self._burst = burst
         self._now = now
-        self._unread_since = 0.0
-        """The time since which the queued samples have waited for the client to read.
-
-        It is reset by each read, and when a sample enters an empty queue. It is used to detect a stalled client.
-        """
-        self._granted = 0
-        """The number of samples that were in the queue when its client last counted as actively reading.
-
-        A queue may exceed its limit during a burst. Once the client has stopped reading, the excess may be no larger
-        than this number.
-        """
-        self._free_bytes = self._max_bytes = max_bytes
-        self._slow = slow
+        self._stalled_since = 0.0
+        """The time of the client's last progress or of the last accepted sample, whichever is later."""
+        self._free_bytes = max_bytes
         self._waiting: deque[Delivery] = deque()
 
     @property
     def may_overflow(self) -> bool:
-        """Whether a burst of incoming samples could overflow the queue.
-
-        That is the case if the queue has no burst allowance or little spare room, unless its policy is to make senders
-        wait.
-        """
-        has_room = self._burst and self.samples < self._limit and self._free_bytes >= self._max_bytes / 2
-        return self._slow is not Slow.HOLD and not has_room
+        """Whether a burst of incoming samples could overflow the queue, instead of making their senders wait."""
+        return self.slow in (Slow.END, Slow.DROP)
 
     @property
     def has_ended(self) -> bool:
@@ -137,7 +110,7 @@ class SubscriberQueue(BufferedHandler):
         if self.overrun:
             return 0
         over = len(delivery.payloads) - self._room()
-        while self._free_bytes <= 0 and self._slow is Slow.DROP:
+        while self._free_bytes <= 0 and self.slow is Slow.DROP:
             self._drop(1)
             over -= 1
         if self._free_bytes <= 0:
@@ -146,14 +119,14 @@ class SubscriberQueue(BufferedHandler):
         self.taken += taken
         return taken
 
-    def drain(self, samples: int, nbytes: int) -> list[Delivery]:
+    def drain(self, samples: int, nbytes: int, per_delivery: int = sys.maxsize) -> list[Delivery]:
         """Remove and return the oldest queued samples, grouped in batches.
 
         The result has at most `samples` samples and about `nbytes` bytes. The first sample is included even if it is
-        larger.
+        larger. No batch has more than `per_delivery` samples.
         """
         taken: list[Delivery] = []
-        self._unread_since = self._now()
+        self.record_progress()
         while self._waiting and samples > 0 and nbytes > 0:
             if taken and len(self._waiting[0].payloads[0]) > nbytes:
                 break
@@ -162,14 +135,25 @@ class SubscriberQueue(BufferedHandler):
             if part < len(delivery.payloads):
                 self._waiting.appendleft(delivery._replace(payloads=delivery.payloads[part:]))
                 delivery = delivery._replace(payloads=delivery.payloads[:part])
-            taken.append(delivery)
+            pieces = _split(delivery, per_delivery) if part > per_delivery else (delivery,)
+            taken += pieces
             self.samples -= part
             samples -= part
             size = sum(map(len, delivery.payloads))
             self._free_bytes += size
-            nbytes -= size + len(delivery.uri)
-        self._granted = self.samples
+            nbytes -= size + len(pieces) * len(delivery.uri)
+        if not self.samples:
+            self.is_behind = False
         return taken
+
+    def record_progress(self) -> None:
+        """Record that the client is reading, which restarts the time limit of `Slow.PACE`."""
+        self._stalled_since = self._now()
+
+    def record_missed(self, count: int) -> None:
+        """Count unreliable samples that the queue has refused. Their senders do not offer them again."""
+        self.missed += count
+        self.wake()
 
     @property
     def next_size(self) -> int:
@@ -187,39 +171,32 @@ class SubscriberQueue(BufferedHandler):
         self._free_bytes = inf
 
     def _room(self) -> int:
-        burst = min(self._burst, self._granted) if self._burst and self._is_stalled() else self._burst
-        return max(0, self._limit + burst - self.samples)
-
-    def _is_stalled(self) -> bool:
-        return self.samples > 0 and self._now() - self._unread_since >= STALL_SECONDS
+        return max(0, self._limit - self.samples)
 
     def _add(self, delivery: Delivery) -> int:
         if delivery.payloads:
-            if not self.samples:
-                self._unread_since = self._now()
+            self._stalled_since = self._now()
             self.samples += len(delivery.payloads)
-            if self._burst and not self._is_stalled():
-                self._granted = self.samples
             self._free_bytes -= sum(map(len, delivery.payloads))
+            self.is_behind |= self.samples >= self._limit or self._free_bytes <= 0
             self._waiting.append(delivery)
             self.wake()
         return len(delivery.payloads)
 
     def _handle_overflow(self, delivery: Delivery, over: int) -> int:
-        match self._slow:
-            case Slow.HOLD:
-                return self._add(delivery._replace(payloads=delivery.payloads[:-over]))
-            case Slow.DROP:
-                whole = len(delivery.payloads)
-                self._drop(min(over, self.samples))
-                self.missed += max(0, whole - self._limit)
-                self._add(delivery._replace(payloads=delivery.payloads[-self._limit :]))
-                return whole
-            case Slow.END:
-                self.overrun = True
-                self.wake()
-                self.on_overrun()
-                return self._add(delivery._replace(payloads=delivery.payloads[:-over]))
+        if self.slow is Slow.DROP:
+            whole = len(delivery.payloads)
+            self._drop(min(over, self.samples))
+            self.missed += max(0, whole - self._limit)
+            self._add(delivery._replace(payloads=delivery.payloads[-self._limit :]))
+            return whole
+        taken = self._add(delivery._replace(payloads=delivery.payloads[:-over]))
+        # Senders repeat refused samples, so the time limit needs no timer.
+        if self.slow is Slow.END or (self.slow is Slow.PACE and self._now() - self._stalled_since >= STALL_SECONDS):
+            self.overrun = True
+            self.wake()
+            self.on_overrun()
+        return taken
 
     def _drop(self, count: int) -> None:
         """Drop the oldest `count` samples."""
@@ -265,6 +242,10 @@ class GuardedQueue(BufferedHandler):
         """
         return self._queue.put(delivery) if self._admits() else 0
 
+    def record_missed(self, count: int) -> None:
+        """Count unreliable samples that the guard or the queue has refused."""
+        self._queue.record_missed(count)
+
 
 def _fitting(payloads: list[bytes], samples: int, nbytes: int) -> int:
     """Return how many payloads, from the first, fit within the count `samples` and the size `nbytes`.
@@ -278,6 +259,11 @@ def _fitting(payloads: list[bytes], samples: int, nbytes: int) -> int:
         if nbytes < 0:
             return max(1, position)
     return min(samples, len(payloads))
+
+
+def _split(delivery: Delivery, size: int) -> list[Delivery]:
+    payloads = delivery.payloads
+    return [delivery._replace(payloads=payloads[start : start + size]) for start in range(0, len(payloads), size)]
 
 
 def _noop() -> None:

@@ -51,13 +51,18 @@ class _Backlog:
         If that sample is offered again, they are skipped.
         """
         self.waiters = Waiters()
-        """The callbacks to wake when the backlog is empty."""
+        """The callbacks to wake when `base` reaches their position."""
+
+    @property
+    def end(self) -> int:
+        return self.base + len(self.payloads)
 
     def remove(self, count: int) -> None:
         self.nbytes -= sum(map(len, self.payloads[:count]))
         del self.payloads[:count]
         self.base += count
         self.origins.release(self.base)
+        self.waiters.wake(self.base)
 
 
 class Loopback:
@@ -100,8 +105,19 @@ class Loopback:
         """
         for backlog in self._backlogs.values() if rid else ():
             if backlog.rid == rid and backlog.payloads:
-                return Obstacle(backlog.waiters)
+                return Obstacle(backlog.waiters, backlog.end)
         return None
+
+    def receipt(self, writer: Hashable) -> Callable[[], Obstacle | None]:
+        """Return a function that tells whether the samples that `writer` has queued so far are still waiting.
+
+        The function returns an object to wait on, or None once each of them was accepted or discarded. Later samples
+        and other writers do not prolong the wait.
+        """
+        if (backlog := self._backlogs.get(writer)) is None:
+            return lambda: None
+        end = backlog.end
+        return lambda: Obstacle(backlog.waiters, end) if backlog.base < end else None
 
     def add(
         self,
@@ -127,8 +143,7 @@ class Loopback:
         # Writes by URI share a backlog, whatever their reliability.
         backlog.reliable |= reliable
         if origin:
-            first = backlog.base + len(backlog.payloads)
-            backlog.origins.add(origin, first, first + len(samples), position)
+            backlog.origins.add(origin, backlog.end, backlog.end + len(samples), position)
         backlog.payloads += samples
         backlog.nbytes += sum(map(len, samples))
         self._wake()
@@ -138,7 +153,7 @@ class Loopback:
         for writer, backlog in list(self._backlogs.items()):
             if backlog.due <= now:
                 # Set this first, so that a handler that raises is not retried immediately.
-                backlog.due = now + POLL_INTERVAL
+                backlog.due, base = now + POLL_INTERVAL, backlog.base
                 try:
                     self._serve(backlog)
                 except Exception:
@@ -147,7 +162,9 @@ class Loopback:
                     raise
                 if not backlog.payloads:
                     del self._backlogs[writer]
-                    backlog.waiters.wake()
+                elif backlog.base > base:
+                    # Take turns, or the first writer would get all the room that a slow subscriber makes.
+                    self._backlogs[writer] = self._backlogs.pop(writer)
 
     def flush(self, now: float) -> None:
         """Offer all queued samples to the local subscribers now.

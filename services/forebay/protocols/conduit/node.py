@@ -29,7 +29,7 @@ from forebay.protocols.conduit.uri.syntax import check_uri
 from forebay.protocols.conduit.wire.messages import CloseReason, Ping, SubscriptionMode
 
 if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
     from random import Random
 
     from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
@@ -298,6 +298,13 @@ class Node:
         Return None if no such sample is queued.
         """
         return self._publisher_manager.loopback.obstacle(rid)
+
+    def local_receipt(self, number: int) -> Callable[[], Obstacle | None]:
+        """Return a function that tells whether a publisher's samples so far still wait for local subscribers.
+
+        The function returns an object to wait on, or None if they do not. Writes that are held are not covered.
+        """
+        return self._publisher_manager.loopback.receipt(self.publisher(number))
 
     def deliver_locally(self, now: float) -> None:
         """Offer queued samples to this node's own subscribers now, instead of at the next call of `housekeep`."""

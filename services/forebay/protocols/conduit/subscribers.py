@@ -176,12 +176,17 @@ def offer(delivery: Delivery, subscriptions: Sequence[Subscription], admits: Cal
     """
     refusals = 0
     for subscription in subscriptions:
-        missed, rest = 0, delivery.payloads[:]
-        while (count := len(rest)) and not subscription.has_ended:
-            accepted = deliver(delivery._replace(payloads=rest), (subscription,), admits, set())
-            missed += accepted < count
-            rest = rest[accepted + 1 :]
-        if missed and isinstance(subscription.handler, CountsMissed):
+        if subscription.has_ended:
+            continue
+        alone = (subscription,)
+        accepted = deliver(delivery._replace(payloads=delivery.payloads[:]), alone, admits, set())
+        missed = int(accepted < len(delivery.payloads))
+        # Offering the whole rest again after each refusal would take quadratic time.
+        for payload in delivery.payloads[accepted + 1 :]:
+            if subscription.has_ended:
+                break
+            missed += not deliver(delivery._replace(payloads=[payload]), alone, admits, set())
+        if missed and isinstance(subscription.handler, CountsMissed) and not subscription.has_ended:
             subscription.handler.record_missed(missed)
         refusals += missed
     return refusals

@@ -61,7 +61,7 @@ async def running(command):
 async def test_pub_counts_a_late_discard(press, attach, capsys, is_embedded):
     subscription = await (await attach(press)).subscribe("/other")
     async with insecure_channel(press.address) as channel:
-        unread = pb.DeclareSubscriberRequest(client=subscription.client, uri="/a", queued_samples=1)
+        unread = pb.DeclareSubscriberRequest(client=subscription.client, uri="/a", slow="SLOW_END", queued_samples=1)
         await ConduitServiceStub(channel).DeclareSubscriber(unread)
     source = PUB.source(["1", "2"], [], lines=False)
     if is_embedded:

@@ -61,7 +61,7 @@ async def test_concurrent_batches_above_an_explicit_limit_complete(application, 
     delivering = asyncio.gather(*map(publisher.deliver, batches))
     while len(seen) < 50:
         with suppress(ResourceExhaustedError):
-            async for delivery in await application.subscribe(URI, queued_samples=10):
+            async for delivery in await application.subscribe(URI, slow=pb.SLOW_END, queued_samples=10):
                 seen.update(delivery.samples)
                 if len(seen) == 50:
                     break
@@ -76,7 +76,7 @@ async def test_concurrent_batches_above_an_explicit_limit_complete(application, 
     indirect=True,
 )
 async def test_successor_gets_only_the_rest_of_a_batch(application, publisher):
-    first = await application.subscribe(URI, queued_samples=10)
+    first = await application.subscribe(URI, slow=pb.SLOW_END, queued_samples=10)
     delivering = asyncio.create_task(publisher.deliver(numbered(25)))
     assert await read_until_overflow(first) == numbered(10)
     await eventually(lambda: publisher.unmatched == 15)
@@ -102,7 +102,7 @@ async def test_rest_of_a_long_batch_is_not_sent_after_its_subscriber_left(
         node = make_node(peers=[gateway.locator], conduits=[{"window": {"samples": 32}}])
         await node.start()
         publisher, samples = await (await attach(node)).publisher(URI), numbered(200)
-    first = await application.subscribe(URI, queued_samples=10)
+    first = await application.subscribe(URI, slow=pb.SLOW_END, queued_samples=10)
     delivering = asyncio.create_task(publisher.deliver(samples))
     rest = samples[len(await read_until_overflow(first)) :]
     await eventually(lambda: publisher.unmatched == len(rest))
@@ -112,7 +112,8 @@ async def test_rest_of_a_long_batch_is_not_sent_after_its_subscriber_left(
 
 
 async def test_overflow_beside_a_healthy_subscriber_causes_no_repeat(application, publisher):
-    healthy, small = await application.subscribe(URI), await application.subscribe(URI, queued_samples=10)
+    healthy = await application.subscribe(URI)
+    small = await application.subscribe(URI, slow=pb.SLOW_END, queued_samples=10)
     assert await publisher.deliver(numbered(25)) == 1
     assert await collect(healthy, 25) == numbered(25)
     assert await read_until_overflow(small) == numbered(10)
@@ -127,32 +128,8 @@ async def test_largest_batch_and_the_next_sample_do_not_end_a_default_subscriber
 
 
 @pytest.mark.quick
-@pytest.mark.parametrize(
-    ("limits", "options", "taken"),
-    [
-        ({}, {}, 16_385),
-        ({}, {"queued_samples": 16_384}, 16_384),
-        ({}, {"slow": pb.SLOW_HOLD}, 16_384),
-        ({"queuedSamples": 10}, {}, 10),
-    ],
-    ids=["default", "own limit", "other policy", "limit of the node"],
-)
-async def test_only_a_subscriber_with_default_settings_takes_a_burst(make_node, attach, limits, options, taken):
-    node = make_node(limits=limits)
-    await node.start()
-    async with insecure_channel(node.address) as channel, attached(channel) as client:
-        request = pb.DeclareSubscriberRequest(client=client.client, uri=URI, **options)
-        number = (await client.stub.DeclareSubscriber(request)).declaration
-        publisher = await (await attach(node)).publisher(URI)
-        await publisher.publish([b""] * 16_385)
-        node.service.node.runtime.core.deliver_locally(time.monotonic())
-        undeclared = await client.stub.Undeclare(pb.UndeclareRequest(client=client.client, declaration=number))
-        assert undeclared.taken == taken
-
-
-@pytest.mark.quick
 async def test_shovel_keeps_the_messages_that_no_subscriber_took(application):
-    await application.subscribe(URI, queued_samples=2)
+    await application.subscribe(URI, slow=pb.SLOW_END, queued_samples=2)
     content = Message(body=b"order").SerializeToString()
     batch = [Envelope(content, "", Stream(b"", ordered=True), number, None) for number in range(5)]
     outcome = await SampleWriter(await application.publisher(URI)).send(batch, print)
@@ -161,7 +138,7 @@ async def test_shovel_keeps_the_messages_that_no_subscriber_took(application):
 
 @pytest.mark.quick
 async def test_late_discard_is_counted_but_changes_no_outcome(gateway, application):
-    await application.subscribe(URI, queued_samples=10)
+    await application.subscribe(URI, slow=pb.SLOW_END, queued_samples=10)
     publisher = await application.publisher(URI)
     assert (await publisher.publish(numbered(25))).accepted == 25
     await publisher.drained()
@@ -170,12 +147,12 @@ async def test_late_discard_is_counted_but_changes_no_outcome(gateway, applicati
         assert (await client.node()).unmatched == 15
 
 
-@pytest.mark.parametrize("slow", [pb.SLOW_END, pb.SLOW_HOLD])
+@pytest.mark.parametrize("slow", [pb.SLOW_UNSPECIFIED, pb.SLOW_HOLD])
 async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(gateway, application, slow):
     subscription, publisher = await application.subscribe(URI, slow=slow), await application.publisher(URI)
     await publisher.deliver([b"first"])
     await anext(subscription)
-    # More than gRPC buffers, and with SLOW_HOLD more than the queue takes.
+    # More than gRPC buffers, and more than the queue takes.
     samples = [each * 100 for each in numbered(40_000)]
     await publisher.publish(samples)
     await gateway.stop()
@@ -246,7 +223,7 @@ async def test_small_queue_does_not_get_the_whole_rest_of_a_batch_each_time(appl
     delivering = asyncio.create_task(publisher.deliver(numbered(100)))
     while len(seen) < 100:
         with suppress(ResourceExhaustedError):
-            async for delivery in await application.subscribe(URI, queued_samples=10):
+            async for delivery in await application.subscribe(URI, slow=pb.SLOW_END, queued_samples=10):
                 seen += delivery.samples
                 if len(seen) == 100:
                     break
@@ -259,7 +236,7 @@ async def test_small_queue_does_not_get_the_whole_rest_of_a_batch_each_time(appl
 async def test_embedded_node_counts_what_its_own_subscribers_have_not_taken(caplog):
     async with Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", queue_samples=10)) as node:
         subscription, publisher = node.subscribe(URI), node.publisher(URI)
-        await publisher.deliver(numbered(25))
+        await publisher.write(numbered(25))
     assert (subscription.unread, publisher.unmatched) == (10, 15)
     assert "unread samples" in caplog.text
     assert DISCARDED in caplog.text

@@ -11,6 +11,7 @@ from grpc.aio import AioRpcError
 
 from forebay.client import ResourceExhaustedError
 from forebay.client.conduitservice.subscription import CLOSE_SECONDS
+from forebay.conduit.streams.subscriber_queue import STALL_SECONDS
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.unmatched import UNREAD
 from forebay.runtime import from_rpc_error
@@ -84,9 +85,10 @@ class Subscriber:
         for task in done:
             task.result()
 
-    def assert_may_overflow(self, visit: Visit, began: float) -> None:
+    def assert_may_overflow(self, began: float) -> None:
         assert self.reader.slow in ("SLOW_UNSPECIFIED", "SLOW_END"), f"a subscriber with {self.reader.slow} was ended"
-        assert visit.queued_samples or time.monotonic() - began >= 1, "a burst alone has ended a default subscriber"
+        is_default = self.reader.slow == "SLOW_UNSPECIFIED"
+        assert not is_default or time.monotonic() - began >= STALL_SECONDS, "a default subscriber was ended early"
 
 
 class PythonSubscriber(Subscriber):
@@ -99,7 +101,7 @@ class PythonSubscriber(Subscriber):
             try:
                 await self.until_dismissed(self._read(subscription, visit))
             except ResourceExhaustedError:
-                self.assert_may_overflow(visit, began)
+                self.assert_may_overflow(began)
             closing = time.monotonic()
             if visit.exit == "close":
                 await subscription.close()
@@ -147,7 +149,7 @@ class StubSubscriber(Subscriber):
             except AioRpcError as error:
                 reason = from_rpc_error(error).reason
                 if reason == "TOO_SLOW":
-                    self.assert_may_overflow(visit, began)
+                    self.assert_may_overflow(began)
                 elif reason not in ("NOT_DECLARED", "NOT_ATTACHED"):
                     raise
 

@@ -63,7 +63,7 @@ async def spill_queue(handle, spool):
 
 
 async def start_draining(handle, spill_queue=None):
-    runtime = Mock(**{"core.local_obstacle.return_value": None})
+    runtime = Mock(**{"core.local_receipt.return_value": lambda: None})
     draining = asyncio.ensure_future(Publisher(runtime, handle, Mock(), spill_queue, Mock(), AsyncMock()).drained())
     await settle()
     return draining

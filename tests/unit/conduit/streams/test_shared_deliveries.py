@@ -34,8 +34,7 @@ def history(seed, *, in_batches):
     for number in range(choices.randint(2, 4)):
         slow = choices.choice([*[Slow.HOLD] * 10, *Slow])
         max_bytes = choices.choice([inf, 30])
-        burst = choices.choice([0, 5]) if slow is Slow.END else 0
-        queues.append(SubscriberQueue(choices.randint(1, 60), slow, max_bytes, burst, now=float))
+        queues.append(SubscriberQueue(choices.randint(1, 60), slow, max_bytes, now=float))
         handler = choices.choice([queues[-1], queues[-1], GuardedQueue(queues[-1], lambda: guard["admits"])])
         subscriptions.append(Subscription(number, 1, handler if in_batches else Unbuffered(handler)))
     rest, taken = [b"%d" % number * choices.randint(0, 3) for number in range(300)], set()
@@ -53,7 +52,9 @@ def test_batches_give_the_same_result_as_single_samples():
         assert history(seed, in_batches=True) == history(seed, in_batches=False), seed
 
 
-@pytest.mark.parametrize(("slow", "sizes"), [(Slow.HOLD, [3]), (Slow.END, [1, 1, 1]), (Slow.DROP, [1, 1, 1])])
+@pytest.mark.parametrize(
+    ("slow", "sizes"), [(Slow.PACE, [3]), (Slow.HOLD, [3]), (Slow.END, [1, 1, 1]), (Slow.DROP, [1, 1, 1])]
+)
 def test_subscribers_share_a_batch_unless_one_may_overflow(slow, sizes):
     queues = [SubscriberQueue(100, each) for each in (Slow.HOLD, slow)]
     handlers = [queues[0], GuardedQueue(queues[1], lambda: True)]

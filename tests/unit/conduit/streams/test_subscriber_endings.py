@@ -165,3 +165,18 @@ async def test_subscriber_that_overflows_leaves_the_core_once(node):
     await node.servicer.Pull(pb.PullRequest(), None)
     node.subscriber.forget()
     assert [name for name, *_ in node.runtime.method_calls] == left
+
+
+@on_virtual_time
+async def test_client_that_is_behind_gets_small_responses_until_it_has_caught_up(node):
+    node.queue = node.subscriber.queue = SubscriberQueue(3000, Slow.PACE)
+    call = await node.subscribe()
+    sizes = []
+    for count in (3000, 2999):
+        node.put(count)
+        while node.queue.samples:
+            deliveries = (await anext(call)).deliveries
+            assert max(len(each.samples) for each in deliveries) == 100
+            sizes.append(sum(len(each.samples) for each in deliveries))
+    await call.aclose()
+    assert sizes == [1024, 1024, 952, 2999]

@@ -1,9 +1,11 @@
 """The queue of samples for a subscriber."""
 
+from unittest.mock import patch
+
 import pytest
 
-from forebay.conduit.streams.subscriber_queue import Slow, SubscriberQueue
-from forebay.protocols.conduit.subscribers import Delivery
+from forebay.conduit.streams.subscriber_queue import GuardedQueue, Slow, SubscriberQueue
+from forebay.protocols.conduit.subscribers import Delivery, Subscription, offer
 
 
 def delivery(first, count):
@@ -93,47 +95,47 @@ def test_burst_does_not_raise_the_limit(limit):
     assert queue.overrun
 
 
-def test_queue_takes_a_burst_only_while_it_is_being_read():
+@pytest.mark.parametrize("limits", [{"limit": 4}, {"limit": 100, "max_bytes": 4}], ids=["samples", "bytes"])
+@pytest.mark.parametrize("slow", [Slow.PACE, Slow.HOLD])
+def test_only_the_default_policy_ends_after_30_seconds_of_a_full_and_unread_queue(slow, limits):
     now = 0.0
-    queue = SubscriberQueue(10, Slow.END, burst=100, now=lambda: now)
-    now += 60
-    assert queue.put(delivery(0, 50)) == 50
-    now += 0.9
-    queue.drain(5, 1000)
-    now += 0.9
-    assert queue.put(delivery(50, 1)) == 1
+    queue = SubscriberQueue(slow=slow, now=lambda: now, **limits)
+    assert queue.put(delivery(0, 3)) == 3
+    now += 3600
+    assert [queue.put(delivery(3, 1)), queue.put(delivery(4, 1))] == [1, 0]
+    now += 29.9
+    assert (queue.put(delivery(4, 1)), queue.overrun) == (0, False)
     now += 0.2
-    assert queue.put(delivery(51, 20)) == 10
-    assert queue.overrun
+    assert (queue.put(delivery(4, 1)), queue.overrun) == (0, slow is Slow.PACE)
+    assert numbers(queue.drain(100, 1000)) == [0, 1, 2, 3]
 
 
-def test_queue_asks_for_slower_deliveries_while_it_is_behind():
-    queue = SubscriberQueue(10, Slow.END, burst=100)
-    queue.put(delivery(0, 10))
-    assert queue.may_overflow
-    queue.drain(5, 1000)
-    assert not queue.may_overflow
-
-
-def test_burst_has_a_limit():
-    queue = SubscriberQueue(10, Slow.END, burst=100)
-    assert queue.put(delivery(0, 200)) == 110
-    assert queue.overrun
-
-
-def test_idle_time_does_not_count_as_a_stall_and_a_stall_grants_no_further_burst():
+@pytest.mark.parametrize("progress", [lambda queue: queue.drain(1, 1000), SubscriberQueue.record_progress])
+def test_default_policy_waits_for_as_long_as_the_client_makes_progress(progress):
     now = 0.0
-    queue = SubscriberQueue(10, Slow.END, burst=100, now=lambda: now)
-    now += 60
-    assert [queue.put(delivery(0, 1)), queue.put(delivery(1, 49))] == [1, 49]
-    now += 60
-    assert [queue.put(delivery(50, 8)), queue.put(delivery(58, 8))] == [8, 2]
+    queue = SubscriberQueue(4, Slow.PACE, now=lambda: now)
+    for _ in range(100):
+        assert queue.put(delivery(0, 5)) < 5
+        progress(queue)
+        now += 29
+    assert not queue.overrun
 
 
-def test_queue_asks_for_slower_deliveries_once_half_of_its_bytes_are_used():
-    queue = SubscriberQueue(10, Slow.END, max_bytes=100, burst=100)
-    queue.put(Delivery(b"peer", 1, "/a", [bytes(51)]))
-    assert queue.may_overflow
+def test_drain_splits_long_deliveries():
+    queue = SubscriberQueue(100, Slow.PACE)
+    queue.put(delivery(0, 25))
+    taken = queue.drain(100, 1000, per_delivery=10)
+    assert ([len(each.payloads) for each in taken], numbers(taken)) == ([10, 10, 5], list(range(25)))
+
+
+@pytest.mark.parametrize("is_guarded", [False, True])
+def test_refused_unreliable_samples_are_counted_in_linear_time(is_guarded):
+    queue = SubscriberQueue(4, Slow.PACE)
+    handler = GuardedQueue(queue, lambda: True) if is_guarded else queue
+    with patch.object(queue, "put", wraps=queue.put) as put:
+        assert offer(delivery(0, 200), [Subscription(0, 1, handler)], bool) == 196
+    assert queue.take_missed() == 196
+    assert sum(len(call.args[0].payloads) for call in put.call_args_list) < 400
 
 
 def test_queue_that_has_overflowed_holds_back_no_other_subscriber():

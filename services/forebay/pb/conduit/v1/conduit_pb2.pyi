@@ -456,6 +456,18 @@ class Delivery(_message.Message):
     position: int
     def __init__(self, peer_id: _Optional[bytes] = ..., rid: _Optional[int] = ..., uri: _Optional[str] = ..., samples: _Optional[_Iterable[bytes]] = ..., position: _Optional[int] = ...) -> None: ...
 
+class ReportProgressRequest(_message.Message):
+    __slots__ = ("client", "subscriber")
+    CLIENT_FIELD_NUMBER: _ClassVar[int]
+    SUBSCRIBER_FIELD_NUMBER: _ClassVar[int]
+    client: bytes
+    subscriber: int
+    def __init__(self, client: _Optional[bytes] = ..., subscriber: _Optional[int] = ...) -> None: ...
+
+class ReportProgressResponse(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
 class PullRequest(_message.Message):
     __slots__ = ("client", "subscriber", "limit")
     CLIENT_FIELD_NUMBER: _ClassVar[int]

@@ -87,6 +87,11 @@ class ConduitServiceStub:
                 request_serializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.SubscribeRequest.SerializeToString,
                 response_deserializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.SubscribeResponse.FromString,
                 _registered_method=True)
+        self.ReportProgress = channel.unary_unary(
+                '/forebay.conduit.v1.ConduitService/ReportProgress',
+                request_serializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.ReportProgressRequest.SerializeToString,
+                response_deserializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.ReportProgressResponse.FromString,
+                _registered_method=True)
         self.Pull = channel.unary_unary(
                 '/forebay.conduit.v1.ConduitService/Pull',
                 request_serializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.PullRequest.SerializeToString,
@@ -273,6 +278,15 @@ class ConduitServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ReportProgress(self, request, context):
+        """Tells the node that a subscriber is still reading, which restarts the 30 seconds of SLOW_UNSPECIFIED. gRPC buffers
+        megabytes, so the node cannot see a slow reader's progress. Call this every few seconds while you handle samples.
+        Repeat: safe. Deadline: leaves nothing behind.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Pull(self, request, context):
         """Requests the samples that peers have buffered for a pull subscriber.
         Repeat: requests up to `limit` further samples. Deadline: the samples may still arrive.
@@ -444,6 +458,11 @@ def add_ConduitServiceServicer_to_server(servicer, server):
                     servicer.Subscribe,
                     request_deserializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.SubscribeRequest.FromString,
                     response_serializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.SubscribeResponse.SerializeToString,
+            ),
+            'ReportProgress': grpc.unary_unary_rpc_method_handler(
+                    servicer.ReportProgress,
+                    request_deserializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.ReportProgressRequest.FromString,
+                    response_serializer=forebay_dot_conduit_dot_v1_dot_conduit__pb2.ReportProgressResponse.SerializeToString,
             ),
             'Pull': grpc.unary_unary_rpc_method_handler(
                     servicer.Pull,
@@ -846,6 +865,33 @@ class ConduitService:
             '/forebay.conduit.v1.ConduitService/Subscribe',
             forebay_dot_conduit_dot_v1_dot_conduit__pb2.SubscribeRequest.SerializeToString,
             forebay_dot_conduit_dot_v1_dot_conduit__pb2.SubscribeResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ReportProgress(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.conduit.v1.ConduitService/ReportProgress',
+            forebay_dot_conduit_dot_v1_dot_conduit__pb2.ReportProgressRequest.SerializeToString,
+            forebay_dot_conduit_dot_v1_dot_conduit__pb2.ReportProgressResponse.FromString,
             options,
             channel_credentials,
             insecure,

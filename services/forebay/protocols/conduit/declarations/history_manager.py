@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
 from forebay.protocols.conduit.declarations.sample_history import RetainedSamples, SampleHistory
-from forebay.protocols.conduit.subscribers import Delivery, deliver
+from forebay.protocols.conduit.subscribers import CountsMissed, Delivery, deliver
 from forebay.protocols.conduit.uri.pattern import matches
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.messages import Data
@@ -77,6 +77,10 @@ class _LocalReplay:
 
     def __call__(self, delivery: Delivery) -> int | None:
         return 0 if self.deliveries else self.subscription.handler(delivery)
+
+    def record_missed(self, count: int) -> None:
+        if isinstance(handler := self.subscription.handler, CountsMissed):
+            handler.record_missed(count)
 
 
 class HistoryManager:
