@@ -403,8 +403,9 @@ class DeclarationRegistry:
         remote = self.remotes.get(peer.index)
         if remote is None or remote.peer is not peer:
             with self.lock:
+                offered = self._host.agreement(peer).offered
                 remote = self.remotes[peer.index] = PeerDeclarations(
-                    peer, gives_history=Extra.HISTORY in self._host.agreement(peer).offered
+                    peer, gives_history=Extra.HISTORY in offered, knows_selections=Extra.QUERIES in offered
                 )
                 if not peer.zhe:
                     (self.routing.complete if peer.wants_all else self.routing.selective)[peer.index] = remote

@@ -388,6 +388,8 @@ class DeclarationSender:
         if declarations:
             offered = self._host.agreement(remote.peer).offered
             needed = declarations if remote.peer.wants_all else self._with_definitions(remote, declarations)
+            if not remote.knows_selections:
+                needed = [item for item in needed if not (isinstance(item, SubscriberDeclaration) and item.rid < 0)]
             messages = [self._message(remote, declaration) for declaration in needed]
             self._host.send(remote.peer, [message for message in messages if not needed_for(message) & ~offered], now)
 

@@ -17,6 +17,7 @@ from forebay.protocols.conduit.declarations.events import (
     DeclarationKind,
     ResourceSpec,
 )
+from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
 from forebay.protocols.conduit.declarations.resource_definer import Definition
 from forebay.protocols.conduit.declarations.resources import OWN, QosUser
 from forebay.protocols.conduit.errors import SettingError, UnknownDeclarationError
@@ -31,6 +32,7 @@ from forebay.protocols.conduit.wire.messages import (
     PublisherDeclaration,
     SelectionDeclaration,
     SubscriberDeclaration,
+    SubscriptionMode,
     TokenDeclaration,
 )
 
@@ -43,7 +45,13 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner
     from forebay.protocols.conduit.declarations.routing_table import RoutingTable, SampleTargets
     from forebay.protocols.conduit.subscribers import Subscription
-    from forebay.protocols.conduit.wire.messages import Declaration, Period, SubscriptionMode
+    from forebay.protocols.conduit.wire.messages import Declaration, Period
+
+REPLAY_IDS = range(-(1 << 20), -(1 << 27), -1)
+"""The IDs of the selections through which later subscriptions request their history.
+
+They are used in turn, so that the rest of a replay for a closed subscription cannot reach a new one.
+"""
 
 
 class OwnDeclarations:
@@ -87,6 +95,9 @@ class OwnDeclarations:
         The key is a pair: how many past samples the subscription asks for, and whether it is durable.
         """
         self._subscribed_at: dict[int, int] = {}
+        self._replayed: set[int] = set()
+        """The subscribed IDs for which history has been requested. Peers replay it only once for each."""
+        self._replays = count()
         self._by_uri: dict[str, Definition] = {}
         self._settled: dict[int, list[Definition]] = {}
         """This node's resource definitions that the peers have accepted, by resource ID.
@@ -266,7 +277,11 @@ class OwnDeclarations:
         self._routing.add_own(subscription, self.uri(rid))
         others = self.subscribed.setdefault(rid, [])
         others.append(subscription)
-        self._options.setdefault(rid, Counter())[subscription.history, subscription.durable] += 1
+        if subscription.history and subscription.mode in PUSHING:
+            if rid in self._replayed and self.uri(rid):
+                self._request_replay(subscription)
+            self._replayed.add(rid)
+        self._options.setdefault(rid, Counter())[self._options_of(subscription)] += 1
         if len(others) == 1:
             self._emit(DeclarationChange.DECLARED, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
         self._announce(rid)
@@ -278,11 +293,15 @@ class OwnDeclarations:
         self._routing.remove_own(subscription)
         rest = self.subscribed[rid]
         rest.remove(subscription)
-        self._options[rid] -= Counter([(subscription.history, subscription.durable)])
+        self._options[rid] -= Counter([self._options_of(subscription)])
+        if sid := self._routing.remove_replay(subscription):
+            self.withdraw(sid)
+            self.unselect(sid)
         if rest:
             self._announce(rid)
         else:
             del self.subscribed[rid], self._options[rid]
+            self._replayed.discard(rid)
             self._routing.close(rid)
             self.withdraw(rid)
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
@@ -314,6 +333,21 @@ class OwnDeclarations:
         if serial is not None:
             self.sender.remove(serial, ForgetSubscriber(rid))
         return serial is not None
+
+    def _request_replay(self, subscription: Subscription) -> None:
+        """Ask the peers for a later subscription's history, by also subscribing to a new selection of its URI.
+
+        Live samples still arrive once, because a peer sends each sample once per node.
+        """
+        sid, uri = REPLAY_IDS[next(self._replays) % len(REPLAY_IDS)], self.uri(subscription.rid)
+        self._keep(sid, uri, SelectionDeclaration(sid, uri, False), globally=False)
+        self._routing.add_replay(subscription, sid)
+        properties = (history_property(subscription.history),)
+        self._subscribed_at[sid] = self.sender.add(SubscriberDeclaration(sid, SubscriptionMode.PUSH, None, properties))
+
+    def _options_of(self, subscription: Subscription) -> tuple[int, bool]:
+        """Return the history and durability that a subscription adds to the declaration for its resource ID."""
+        return 0 if subscription.number in self._routing.replay_ids else subscription.history, subscription.durable
 
     def _unsettle(self, definition: Definition) -> None:
         """Remove a local resource definition that the peers had accepted.

@@ -166,6 +166,7 @@ class PeerDeclarations:
         "gives_history",
         "globals",
         "ids",
+        "knows_selections",
         "offers",
         "opened",
         "overflowed",
@@ -186,13 +187,14 @@ class PeerDeclarations:
         "withheld",
     )
 
-    def __init__(self, peer: Peer, *, gives_history: bool) -> None:  # noqa: PLR0915 (one per field)
+    def __init__(self, peer: Peer, *, gives_history: bool, knows_selections: bool = False) -> None:  # noqa: PLR0915 (one per field)
         self.peer = peer
         self.gives_history = gives_history
         """Whether the peer can replay retained samples to new subscribers.
 
         Local subscriptions that request a replay get no live samples from this peer until it has finished.
         """
+        self.knows_selections = knows_selections
         self.opened: set[int] = set()
         """The resource IDs for which this peer has finished replaying past samples to local subscribers."""
         self.resources: set[int] = set()

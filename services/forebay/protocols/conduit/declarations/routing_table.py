@@ -175,6 +175,11 @@ class SampleTargets(NamedTuple):
         return peer.suspended and peer not in self.gateways
 
     @property
+    def is_pushed(self) -> bool:
+        """Whether a push subscriber gets the resource's samples, or will once it has caught up."""
+        return bool(self.peers or self.own or self.catching_up)
+
+    @property
     def matched(self) -> bool:
         """Whether any subscriber, on this node or on a peer, would get the resource's samples now or from a buffer."""
         return bool(self.peers or self.own or self.buffered)
@@ -218,6 +223,9 @@ class RoutingTable:
         """For each single-subscriber resource that this node publishes, the index of the peer that it goes to."""
         self._remote: MatchIndex[RemoteSubscription] = MatchIndex()
         self._own: MatchIndex[Subscription] = MatchIndex()
+        self.replay_ids: dict[int, int] = {}
+        """For each local subscription that requests its history through a selection, that selection's ID."""
+        self._replay_owners: dict[int, Subscription] = {}
         self._serials: dict[RemoteSubscription | Subscription, int] = {}
         """A serial number for each subscription, which identifies it without keeping its handler alive."""
         self._targets: dict[int | str, SampleTargets] = {}
@@ -383,7 +391,7 @@ class RoutingTable:
 
     def open(self, remote: PeerDeclarations, rid: int) -> None:
         """Record that a peer has finished replaying past samples for this node's subscription to `rid`."""
-        if rid not in remote.opened and self._own.for_id(rid):
+        if rid not in remote.opened and (rid in self._replay_owners or self._own.for_id(rid)):
             with self.lock:
                 remote.opened.add(rid)
                 self.changed()
@@ -396,6 +404,19 @@ class RoutingTable:
         """
         for remote in self.remotes.values():
             remote.opened.discard(rid)
+
+    def add_replay(self, subscription: Subscription, sid: int) -> None:
+        """Record that the peers replay a local subscription's history under the selection ID `sid`."""
+        self.replay_ids[subscription.number] = sid
+        self._replay_owners[sid] = subscription
+        self.changed()
+
+    def remove_replay(self, subscription: Subscription) -> int | None:
+        """Undo `add_replay`, and return the selection ID. Return None if the subscription has none."""
+        if sid := self.replay_ids.pop(subscription.number, None):
+            del self._replay_owners[sid]
+            self.close(sid)
+        return sid
 
     def _find_targets(self, rid: int, uri: str, *, by_id: bool = True) -> SampleTargets:
         found = subscribed = self.subscriptions(rid, uri)
@@ -480,12 +501,27 @@ class RoutingTable:
         if sample.prid is None:
             uri = self.names.uri(sample.rid, remote.ids)
             pushed = _pushed(self._own.find(-1 if sample.rid in remote.ids else sample.rid, uri))
-            ready = tuple(sub for sub in pushed if not remote.holds_back(sub.rid, sub.history))
+            ready = tuple(sub for sub in pushed if not self._awaits_replay(remote, sub))
             return Recipients(ready, sample.rid, uri)
         if not sample.prid:
             return Recipients((), 0, "")
-        kept = tuple(sub for sub in self._own.for_id(sample.rid) if _gets_kept(remote, sub))
-        return Recipients(kept, sample.prid, self.names.uri(sample.prid, remote.ids))
+        return Recipients(self._gets_kept(remote, sample.rid), sample.prid, self.names.uri(sample.prid, remote.ids))
+
+    def _awaits_replay(self, remote: PeerDeclarations, subscription: Subscription) -> bool:
+        if sid := self.replay_ids.get(subscription.number):
+            return remote.knows_selections and remote.holds_back(sid, subscription.history)
+        return remote.holds_back(subscription.rid, subscription.history)
+
+    def _gets_kept(self, remote: PeerDeclarations, rid: int) -> tuple[Subscription, ...]:
+        """Return the local subscriptions that get a peer's replayed or pulled samples for the subscribed ID `rid`."""
+        if owner := self._replay_owners.get(rid):
+            return (owner,) if self._awaits_replay(remote, owner) else ()
+        return tuple(
+            sub
+            for sub in self._own.for_id(rid)
+            if sub.mode is not SubscriptionMode.PUSH
+            or (sub.number not in self.replay_ids and self._awaits_replay(remote, sub))
+        )
 
 
 def _index_key(subscription: RemoteSubscription, uri: str) -> str:
@@ -530,10 +566,6 @@ def _aliases(subscriptions: Sequence[RemoteSubscription], rid: int) -> tuple[tup
             # The subscriptions to the ID itself come first.
             chosen.setdefault(subscription.peer.index, subscription.rid)
     return tuple((index, alias) for index, alias in chosen.items() if alias != rid)
-
-
-def _gets_kept(remote: PeerDeclarations, subscription: Subscription) -> bool:
-    return subscription.mode is not SubscriptionMode.PUSH or remote.holds_back(subscription.rid, subscription.history)
 
 
 def _key(remote: PeerDeclarations, sample: Data | WriteData) -> object:

@@ -205,3 +205,87 @@ def test_history_with_large_samples_is_unaffected_by_unreliable_traffic(loss):
     net.run_until(lambda: len(late.received["/a"]) >= 5)
     net.run(1.0)
     assert late.received["/a"] == samples[2:]
+
+
+def subscribe(program, resource, history):
+    """Return a new subscriber's number and the list of its samples."""
+    samples = []
+    number = program.call("declare_subscriber", resource, lambda got: samples.extend(got.payloads), history=history)
+    return number, samples
+
+
+@pytest.mark.parametrize("pattern", ["/a", "/*"])
+@pytest.mark.parametrize("pause", [0, 1.0], ids=["at once", "later"])
+def test_each_subscriber_of_a_node_gets_the_history_that_it_requests(net, pattern, pause):
+    source, sink = programs(net, "source", "sink")
+    publisher = source.publish("/a", history=5)
+    net.run(0.5)
+    source.write(publisher, *numbered(5))
+    received = {}
+    for history in (2, 4, 0, 1):
+        _, received[history] = subscribe(sink, pattern, history)
+        net.run(pause)
+    net.run(1.0)
+    source.write(publisher, b"fresh")
+    net.run(1.0)
+    assert received == {history: [*numbered(5)[5 - history :], b"fresh"] for history in received}
+
+
+def test_subscribers_get_history_whoever_has_left_and_leave_no_declaration_behind(net):
+    source, sink = programs(net, "source", "sink")
+    publisher = source.publish("/a", history=5)
+    net.run(0.5)
+    source.write(publisher, *numbered(5))
+    plain, _ = subscribe(sink, "/a", 0)
+    for _ in range(3):
+        hasty, _ = subscribe(sink, "/a", 5)
+        sink.call("forget_subscriber", hasty)
+        number, samples = subscribe(sink, "/a", 2)
+        net.run(1.0)
+        assert samples == numbered(5)[-2:]
+        sink.call("forget_subscriber", number)
+    sink.call("forget_subscriber", plain)
+    net.run(1.0)
+    [of_sink], [of_source] = source.register.remotes.values(), sink.register.remotes.values()
+    assert (of_sink.subscriptions, of_sink.ids, of_source.opened) == ({}, {}, set())
+
+
+def test_subscribers_of_one_node_each_get_the_history_of_a_later_peer_once(net):
+    (sink,) = programs(net, "sink")
+    received = {history: subscribe(sink, "/a", history)[1] for history in (1, 3)}
+    source = Program(net, "source", lease=60.0)
+    source.write(source.publish("/a", history=5), *numbered(5))
+    net.run(5.0)
+    assert received == {1: numbered(5)[-1:], 3: numbered(5)[-3:]}
+
+
+@pytest.mark.parametrize("loss", LOSSES)
+def test_second_replay_disturbs_no_subscriber_of_the_same_node(loss):
+    net = SimNet(53, Impairments(loss, duplication=0.05, delay=(0.0002, 0.004)))
+    source, sink = programs(net, "source", "sink")
+    _, early = subscribe(sink, "/a", 10)
+    publisher = source.publish("/a", history=10)
+    net.run_until(lambda: source.reaches(publisher))
+    net.run(5.0)
+    samples = numbered(120)
+    for offset in range(0, 120, 3):
+        if offset == 60:
+            _, late = subscribe(sink, "/a", 10)
+        source.write(publisher, *samples[offset : offset + 3])
+        net.run(0.003)
+    net.run_until(lambda: early[-1:] == late[-1:] == samples[-1:])
+    assert early == samples
+    assert len(late) >= 10
+    assert late == samples[-len(late) :]
+
+
+def test_second_subscriber_gets_the_live_samples_of_a_peer_without_selections(net):
+    source, sink = programs(net, "source", "sink", offers=Extras(Extra.HISTORY))
+    publisher = source.publish("/a", history=5)
+    net.run(0.5)
+    source.write(publisher, b"old")
+    (_, first), (_, second) = subscribe(sink, "/a", 5), subscribe(sink, "/a", 5)
+    net.run(1.0)
+    source.write(publisher, b"fresh")
+    net.run(1.0)
+    assert (first, second) == ([b"old", b"fresh"], [b"fresh"])
