@@ -1,6 +1,7 @@
 """Delivery guarantees and loss reports for the publishers of an embedded node."""
 
 import asyncio
+import time
 from contextlib import AsyncExitStack
 
 import pytest
@@ -14,6 +15,7 @@ from forebay.client.conduit import (
     SamplesLostError,
 )
 from forebay.protocols.conduit.declarations.events import DeclarationKind
+from forebay.protocols.conduit.wire.messages import SubscriptionMode
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.conduit.loopback_nodes import URI, collect, locator_of, numbered, settings
@@ -96,6 +98,48 @@ async def test_spilled_samples_wait_for_a_subscriber_to_return(start):
     reading = asyncio.ensure_future(collect(hub.subscribe(URI), waiting))
     await eventually(lambda: publisher.aside < waiting)
     reading.cancel()
+
+
+async def test_pull_subscriber_gets_new_samples_and_does_not_use_up_the_spilled_ones(start):
+    hub, pulled = await start(queue_samples=1), []
+    subscription = hub.subscribe(URI)
+    device = await start(hub, conduits=SMALL)
+    publisher = device.publisher(URI, congestion=Congestion.SPILL)
+    await device.until(lambda: publisher.matched)
+    await publisher.write(numbered(100))
+    subscription.close()
+    await device.until(lambda: not publisher.matched)
+    waiting = publisher.aside
+    number = hub.participant.declare_subscriber(
+        URI, lambda delivery: pulled.extend(delivery.payloads), time.monotonic(), mode=SubscriptionMode.PULL
+    )
+    hub.advance()
+    await device.until(lambda: publisher.matched)
+    await publisher.write([b"latest"])
+    hub.participant.pull(number, time.monotonic())
+    hub.advance()
+    await eventually(lambda: pulled)
+    assert (pulled, publisher.aside) == ([b"latest"], waiting)
+
+
+async def test_pull_subscriber_gets_the_samples_that_are_spilled_for_a_local_subscriber(start):
+    hub, pulled = await start(), []
+    number = hub.participant.declare_subscriber(
+        URI, lambda delivery: pulled.extend(delivery.payloads), time.monotonic(), mode=SubscriptionMode.PULL
+    )
+    hub.advance()
+    device = await start(hub, queue_samples=1)
+    publisher = device.publisher(URI, congestion=Congestion.SPILL)
+    await device.until(lambda: publisher.matched)
+    subscription = device.subscribe(URI)
+    await publisher.write(numbered(5000))
+    await publisher.write([b"latest"])
+    assert publisher.aside == 1
+    hub.participant.pull(number, time.monotonic())
+    hub.advance()
+    await eventually(lambda: b"latest" in pulled)
+    publisher.close()
+    subscription.close()
 
 
 async def test_closing_a_publisher_reports_its_spilled_samples(start):

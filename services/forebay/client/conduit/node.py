@@ -200,9 +200,8 @@ class Node:
 
     async def _deliver(self) -> None:
         self.gatherer.flush()
-        await self.until(
-            lambda: not any(publisher.aside and publisher.matched for publisher in self._publishers.values())
-        )
+        publishers = self._publishers.values()
+        await self.until(lambda: not any(item.aside and self.can_unspill(item.number) for item in publishers))
         await self._runtime.engine.drained()
 
     def _end_declarations(self) -> None:
@@ -554,6 +553,12 @@ class Node:
     def is_matched(self, number: int) -> bool:
         """Return whether a publisher has a subscriber. Internal: use `Publisher.matched`."""
         return self.participant.is_matched(number)
+
+    def can_unspill(self, number: int) -> bool:
+        """Return whether a publisher has a push subscriber. Internal: used by `Publisher`."""
+        core = self.participant.node
+        publisher = core.publisher(number)
+        return publisher.named and core.declarations.own.targets(publisher.settings.rid).is_pushed
 
     def audience(self, number: int) -> Audience:
         """Describe the subscribers that would get a publisher's samples now. Internal: use `Publisher.obstacle`."""

@@ -116,8 +116,7 @@ class PublisherHandle:
         A peer's pull or periodic subscription does not count. The result is False until the publisher's resource ID has
         been agreed, and after the publisher has been removed.
         """
-        targets = self._targets()
-        return self.exists and self._publisher.named and bool(targets.peers or targets.own or targets.catching_up)
+        return self.exists and self._publisher.named and self._targets().is_pushed
 
     @property
     def has_one_subscriber(self) -> bool:

@@ -197,6 +197,8 @@ class Publisher:
             self.handle.check(samples)
             position = self.handle.position + spill_queue.waiting
             spill_queue.put(samples)
+            self._runtime.core.keep_for_pulls(self.handle.number, samples, time.monotonic())
+            self._runtime.advance()
             outcome = BatchOutcome(accepted=len(samples), spilled=len(samples), position=position)
         if outcome.spilled:
             await spill_queue.until_stored()

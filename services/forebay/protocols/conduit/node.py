@@ -232,6 +232,13 @@ class Node:
         """
         return self._publisher_manager.unspill(publisher, samples, now)
 
+    def keep_for_pulls(self, publisher: int, samples: Sequence[bytes], now: float) -> None:
+        """Buffer samples for pull and periodic subscriptions, if the caller spills them without calling `write`.
+
+        Such subscriptions get the latest samples when they are written, and nothing from `unspill`.
+        """
+        self._publisher_manager.keep_for_pulls(self.publisher(publisher), samples, now)
+
     def check_size(self, publisher: int, samples: Sequence[bytes]) -> None:
         """Raise `SampleTooLargeError` if any of the samples is too large to be written."""
         self._publisher_manager.check_size(self.publisher(publisher), samples)

@@ -250,6 +250,11 @@ class PublisherManager:
             self._spilling.add(number)
         return written
 
+    def keep_for_pulls(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> None:
+        """Buffer samples for the pull and periodic subscriptions of peers. See `Node.keep_for_pulls`."""
+        rid = publisher.settings.rid
+        self._declarations.keep(self._declarations.own.targets(rid), rid, samples, now)
+
     def check_size(self, publisher: Publisher, samples: Sequence[bytes]) -> None:
         """Raise `SampleTooLargeError` if any of the samples is too large to be written."""
         # Without subscribers, the node's own limits apply, so that the writer finds out early.
@@ -428,6 +433,8 @@ class PublisherManager:
         if settings.reliable and not self.loopback.has_room(publisher):
             write = Write(samples)
             publisher.congested(write, samples, settings.conduit, partial(self._spill, publisher.number))
+            if write.spilled:
+                self.keep_for_pulls(publisher, samples, now)
             return write
         fan_out, targets = self._fan_out(publisher), self._declarations.own.targets(settings.rid)
         if fan_out is None or targets.buffered:

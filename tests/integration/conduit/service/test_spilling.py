@@ -66,6 +66,31 @@ async def test_samples_that_a_full_redis_refuses_do_not_overtake_the_spilled_one
     await publishing
 
 
+async def test_pull_subscriber_gets_new_samples_while_the_backlog_waits_for_a_push_subscriber(
+    spilling, make_node, attach, outside
+):
+    press, subscription = spilling
+    viewer = make_node("viewer", peers=[press.locator])
+    await viewer.start()
+    publisher = await (await attach(press)).publisher(URI, congestion=pb.CONGESTION_SPILL)
+    await publisher.publish(numbered(300))
+    subscription.close()
+    await eventually(lambda: is_unmatched(publisher))
+    pulling = await (await attach(viewer)).subscribe(URI, mode=pb.SUBSCRIPTION_MODE_PULL)
+    await eventually(publisher.matched)
+    assert (await publisher.publish([b"latest"])).spilled == 1
+    await pulling.pull()
+    assert await collect(pulling, 1) == [b"latest"]
+    successor, received = (await outside(press.locator)).subscribe(URI), []
+    while b"latest" not in received:
+        received += await collect(successor, 1)
+    assert received[-251:] == [*numbered(250, 50), b"latest"]
+
+
+async def is_unmatched(publisher):
+    return not await publisher.matched()
+
+
 async def empty(press):
     return not await spilled_count(press)
 
