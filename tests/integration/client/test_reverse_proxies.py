@@ -217,9 +217,11 @@ async def test_only_the_samples_above_the_size_limit_of_a_proxy_are_refused(serv
     proxy = await services.proxy("nginx", await services.conduit(), size_limit="1m")
     client = await services.enter(ConduitClient.connect(*proxy))
     publisher = await (await services.enter(client.attach("test"))).publisher(URI)
-    results = await asyncio.gather(*(publisher.publish([bytes(1000)] * count) for count in (600, 2000, 600, 600)))
-    assert [(each.accepted, each.refused) for each in results] == [(600, 0), (0, 2000), (600, 0), (600, 0)]
-    assert "client_max_body_size" in results[1].problem
+    calls = (publisher.publish([bytes(1000)] * count) for count in (600, 2000, 600, 600))
+    first, error, *rest = await asyncio.gather(*calls, return_exceptions=True)
+    assert [each.accepted for each in (first, *rest)] == [600] * 3
+    assert isinstance(error, ValueError)
+    assert "client_max_body_size" in str(error)
 
 
 async def test_only_the_message_of_a_process_above_the_size_limit_of_a_proxy_fails(services):

@@ -301,8 +301,8 @@ def sub(
         typer.Option(
             "--durable",
             metavar="NAME",
-            help="Read the durable subscription of this name, creating it if necessary, and acknowledge each sample "
-            "once it is printed.",
+            help="Read the durable subscription of this name, and acknowledge each sample once it is printed. "
+            "Create it first with `subscriptions create`.",
         ),
     ] = "",
     raw: Annotated[

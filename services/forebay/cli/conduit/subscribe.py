@@ -1,6 +1,7 @@
 """Implements `forebay conduit sub`, through a service or an embedded node."""
 
 import logging
+import shlex
 from base64 import b64encode
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -13,7 +14,7 @@ from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json_line
 from forebay.cli.terminal import echo, echo_body
-from forebay.client.conduitservice import ConduitClient
+from forebay.client.conduitservice import ConduitClient, NotFoundError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.unmatched import UNREAD
 from forebay.util.library_log import ENTRY
@@ -160,7 +161,7 @@ async def subscribe_durable(
         raise InputError("--durable cannot be combined with --join, --history, --mode or --slow")
     printer = SamplePrinter(options, output)
     async with durable_client(address, tls) as client:
-        await client.create_subscription(name, options.pattern)
+        await _check_subscription(client, name, options.pattern)
         async with client.consume(name, timeout=0) as consumer:
             # If all samples were lost, no delivery would report it.
             printer.report_missed(consumer.dropped, DURABLE_DROP_CAUSE)
@@ -174,3 +175,18 @@ async def subscribe_durable(
                     if printer.finished or delivery is deliveries[-1]:
                         await consumer.ack(delivery, count)
                         break
+
+
+async def _check_subscription(client: ConduitClient, name: str, pattern: str) -> None:
+    """Raise `InputError` unless the durable subscription exists and has this pattern."""
+    try:
+        status = await client.subscription(name)
+    except NotFoundError:
+        command = f"forebay conduit subscriptions create {shlex.join([name, pattern])}"
+        raise InputError(
+            f"there is no durable subscription {name!r}", f"Check --durable, or create it with `{command}`."
+        ) from None
+    if status.uri != pattern:
+        raise InputError(
+            f"the durable subscription {name!r} is for {status.uri}, not {pattern}", "Check the pattern and --durable."
+        )

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from itertools import chain
 
-from forebay.client.conduitservice.results import PublishResult
+from forebay.client.conduitservice.results import PublishResult, resolve
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
 MAX_CALL_BYTES = 1000
@@ -50,7 +50,7 @@ class _MergedBatch:
         result, start = whole.result(), 0
         for outcome, samples in self.calls.items():
             if not outcome.done():
-                outcome.set_result(part_of(result, start, len(samples)))
+                resolve(outcome, part_of(result, start, len(samples)))
             start += len(samples)
 
     def fail(self, error: BaseException) -> None:

@@ -1,5 +1,6 @@
 """Defines `PublishResult`, which says what a conduit node did with a published batch of samples."""
 
+import asyncio
 from typing import NamedTuple
 
 
@@ -18,8 +19,22 @@ class PublishResult(NamedTuple):
     """Number of samples that timed out while they waited for space in the publisher's send window."""
     refused: int = 0
     reason: str = ""
-    """Reason for the refusal: `WINDOW_FULL`, `SAMPLE_TOO_LARGE` or `TOO_MANY_SAMPLES`."""
+    """Reason for the refusal: `WINDOW_FULL`. Other refusals raise an error."""
     problem: str = ""
     """A text that says why the node refused samples, and what to do about it."""
     again: bool = False
     """Whether the batch was resent after a lost connection. In that case its samples may have been published twice."""
+
+
+def is_invalid(result: PublishResult) -> bool:
+    """Return whether the node refused samples for a reason other than a full send window, such as their size."""
+    return result.refused > 0 and result.reason != "WINDOW_FULL"
+
+
+def resolve(outcome: asyncio.Future[PublishResult], result: PublishResult) -> None:
+    """Complete the future of a `send` call, with a `ValueError` if its batch is invalid."""
+    if is_invalid(result):
+        outcome.set_exception(ValueError(result.problem))
+        outcome.exception()  # Marks it as retrieved. If nobody awaits the future, `drained` reports the samples.
+    else:
+        outcome.set_result(result)

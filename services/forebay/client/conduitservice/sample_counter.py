@@ -28,6 +28,8 @@ class SampleCounter:
         """Number of samples that the node first accepted, and later reported as lost."""
         self.unknown = 0
         """Number of accepted samples whose outcome is unknown, because the client's session ended first."""
+        self.invalid = 0
+        """Number of samples that the node refused as invalid, and that neither `publish` nor `drained` has reported."""
         self._acknowledged = 0
         """Number of accepted samples that are no longer awaiting an acknowledgement from subscribers."""
         self._lost_earlier = 0

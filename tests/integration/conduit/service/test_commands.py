@@ -1,23 +1,26 @@
 """A command or console action that fails does not look like a success or an empty result."""
 
 import asyncio
+import os
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
+from forebay.cli.conduit.choices import SlowChoice
 from forebay.cli.conduit.edge import edge_settings, publish_embedded, subscribe_embedded
 from forebay.cli.conduit.publish import PublishCounts, publish_by_service
 from forebay.cli.conduit.subscribe import subscribe_by_service, subscribe_durable
 from forebay.cli.conduit.views import run_query, show_declarations
-from forebay.cli.errors import IncompleteError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
 from forebay.console.kinds import conduit as console
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.protocols.conduit.unmatched import UNREAD
 from integration.conduit.service.waiting import numbered, wait_for_declaration, wait_for_recovery
+from support.common.commands import run_command
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.conduit.command_options import PUB, SUB
@@ -123,6 +126,41 @@ async def test_durable_sub_reports_drops_although_no_sample_is_left(archive, att
     await eventually(lambda: not node.service.node.durable.get("archive").consumed)
     async with running(subscribe_durable(SUB, "archive", node.address, None, Output.JSON, embedded=False)):
         await eventually(lambda: "1 sample dropped" in capsys.readouterr().err)
+
+
+@pytest.mark.parametrize(
+    ("name", "pattern", "problem"),
+    [("archiv", "/a", "there is no durable subscription 'archiv'"), ("archive", "/b", "is for /a, not /b")],
+)
+async def test_durable_sub_refuses_a_typing_error_and_creates_nothing(archive, name, pattern, problem):
+    node, client = archive
+    with pytest.raises(InputError, match=problem):
+        await subscribe_durable(replace(SUB, pattern=pattern), name, node.address, None, Output.JSON, embedded=False)
+    assert [each.name for each in await client.subscriptions()] == ["archive"]
+
+
+async def test_sub_prints_every_sample_of_a_burst_above_its_queue(make_node, attach):
+    node = make_node(limits={"queuedSamples": 10})
+    await node.start()
+    words = ["forebay", "conduit", "sub", "/a", "--raw", "--limit", "200", "--address", node.address]
+    reading = asyncio.create_task(run_command(words, dict(os.environ)))
+    lines = [b"%d" % number for number in range(200)]
+    await (await (await attach(node)).publisher("/a")).deliver(lines)
+    assert (await reading).out.encode().split() == lines
+
+
+async def test_embedded_sub_refuses_a_policy_that_it_cannot_apply(press):
+    with pytest.raises(InputError, match="--slow drop needs a service"):
+        await subscribe_embedded(replace(SUB, slow=SlowChoice.DROP), joining(press), Output.JSON)
+
+
+async def test_pub_counts_an_oversized_sample_and_continues(make_node, capsys):
+    node = make_node(extras={"fragments": {"maxSample": "1MiB"}})
+    await node.start()
+    source = PUB.source(["x" * (2 << 20), "small"], [], lines=False)
+    with pytest.raises(IncompleteError, match="1 sample was not accepted"):
+        await publish_by_service(PUB, source, node.address, None, Output.JSON)
+    assert '"accepted": 1,' in capsys.readouterr().out
 
 
 async def test_result_that_is_empty_for_lack_of_a_peer_says_so(press, capsys):

@@ -98,6 +98,5 @@ async def test_oversized_sample_is_refused_with_an_error_that_states_the_limit(m
     press = make_node(extras={"fragments": {"maxSample": "1MiB"}})
     await press.start()
     publisher = await (await attach(press)).publisher(URI)
-    outcome = await publisher.publish([b"small", bytes(2 << 20)])
-    assert (outcome.accepted, outcome.refused, outcome.reason) == (0, 2, "SAMPLE_TOO_LARGE")
-    assert "1048576" in outcome.problem or "of 1472" in outcome.problem
+    with pytest.raises(ValueError, match=r"1048576|of 1472"):
+        await publisher.publish([b"small", bytes(2 << 20)])

@@ -47,7 +47,7 @@ async def test_batch_that_a_proxy_keeps_refusing_is_given_up_and_the_next_is_sen
     for _ in range(MAX_REFUSALS):
         await cut_stream(node)
     assert large.done()
-    assert (large.result().refused, large.result().reason) == (1, "SAMPLE_TOO_LARGE")
+    assert isinstance(large.exception(), ValueError)
     assert (await small).accepted == 1
 
 

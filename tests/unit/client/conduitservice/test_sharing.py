@@ -9,6 +9,7 @@ import pytest
 from forebay.client.conduitservice import ClosedError, batch_writer, drain_calls
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.deliver_call import NOT_STORED
+from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.runtime.errors import ResourceExhaustedError
 from forebay.shovel.conduit import SampleWriter
 from support.client.scripted_conduit import stall
@@ -37,7 +38,7 @@ def start(call, samples=SAMPLES):
 
 
 async def test_batches_keep_their_order_and_outcomes(node, publisher):
-    node.results += [{"accepted": 1}, {"refused": 1, "reason": "SAMPLE_TOO_LARGE"}, {"dropped": 1}]
+    node.results += [{"accepted": 1}, {"refused": 1, "reason": "WINDOW_FULL"}, {"dropped": 1}]
     results = await asyncio.gather(*start(publisher.publish))
     assert [(each.accepted, each.refused, each.dropped) for each in results] == [(1, 0, 0), (0, 1, 0), (0, 0, 1)]
     assert node.batches == SAMPLES
@@ -85,13 +86,22 @@ async def test_batch_above_the_size_limit_of_grpc_fails_alone(node, attachment, 
     assert (node.batches, attachment.attachments) == ([bytes(2000)], 1)
 
 
-async def test_only_publish_warns_of_a_sample_that_is_too_large_and_not_each_time(node, publisher, caplog):
-    node.results += [{"refused": 1, "reason": "SAMPLE_TOO_LARGE", "problem": "raise largest_sample"}] * 3
+@pytest.mark.parametrize("merge", [False, True])
+@pytest.mark.parametrize("reason", ["SAMPLE_TOO_LARGE", "TOO_MANY_SAMPLES"])
+async def test_invalid_batch_raises_and_drained_reports_it_only_after_send(node, attachment, merge, reason):
+    publisher = await attachment.publisher("/b", merge=merge)
+    node.results += [{"refused": 1, "reason": reason, "problem": "raise largest_sample"}] * 3
+    for call in (publisher.deliver, publisher.publish):
+        with pytest.raises(ValueError, match="raise largest_sample"):
+            await call([b"large"])
+    await publisher.drained()
+    outcome = await publisher.send([b"large"])
+    with pytest.raises(SamplesLostError, match="too large"):
+        await publisher.drained()
     with pytest.raises(ValueError, match="raise largest_sample"):
-        await publisher.deliver([b"large"])
-    assert "raise largest_sample" not in caplog.text
-    await asyncio.gather(*start(publisher.publish, [b"large"] * 2))
-    assert caplog.text.count("raise largest_sample") == 1
+        await outcome
+    assert (await publisher.publish([b"small"])).accepted == 1
+    await publisher.drained()
 
 
 async def test_batches_that_shared_a_request_are_resent_once_each(node, attachment, publisher):
