@@ -20,7 +20,7 @@ def on_event(thread: Thread, event: Event) -> None:
 
 async def main(name: str, domains: str, *routers: str) -> None:
     async with Process.connect(routers, name) as process:
-        member = await process.thread(name, on_message, on_event=on_event, on_error="reject")
+        member = await process.thread(name, on_message, on_event=on_event)
         member.join("hall")  # the group of all chat members in a domain
         async for line in input_lines(f"you are {member.address}"):
             if line.startswith(b"@"):

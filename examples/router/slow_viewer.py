@@ -16,7 +16,7 @@ async def main(router: str) -> None:
         await frames.put(frame)
 
     async with Process.connect(router, "studio") as process:
-        viewer = await process.thread("viewer", view, on_error="reject")
+        viewer = await process.thread("viewer", view)
         viewer.join("screens")
         camera = await process.thread("camera")
         for _ in range(FRAMES):

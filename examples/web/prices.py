@@ -15,4 +15,4 @@ def quote(thread: BlockingThread, request: Message) -> None:
 if __name__ == "__main__":
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     with SyncProcess.from_secret(os.environ.get("ROUTER_SECRET", "local/router"), name="prices") as process:
-        process.thread("prices", quote, on_error="reject").ended.result()
+        process.thread("prices", quote).ended.result()

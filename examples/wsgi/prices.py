@@ -12,4 +12,4 @@ def quote(thread: BlockingThread, request: Message) -> None:
 
 
 with suppress(KeyboardInterrupt), router:
-    router.thread("prices", quote, on_error="reject").ended.result()
+    router.thread("prices", quote).ended.result()

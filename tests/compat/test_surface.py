@@ -12,7 +12,11 @@ from compat.surface import breaks, cli_surface, crd_surface, documented_python_s
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.yaml_text import load_yaml
 
-WITHDRAWN = ("forebay.client.router:Thread.expects_successor", "forebay.client.router:Thread.stopped")
+WITHDRAWN = (
+    "forebay.client.router:Thread.discards_unawaited_replies",
+    "forebay.client.router:Thread.expects_successor",
+    "forebay.client.router:Thread.stopped",
+)
 """The pinned names that the next release removes. Empty this when that release is recorded."""
 
 

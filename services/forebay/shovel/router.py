@@ -191,14 +191,6 @@ def _is_undeliverable(error: BaseException) -> bool:
     return isinstance(error, router.MessageTooLargeError | router.BadNameError)
 
 
-async def _refuse(thread: Thread, message: router.Message) -> None:
-    """Reject a reply that a recipient has sent to the shovel's router thread.
-
-    Unread replies would use up memory, and eventually pause that recipient.
-    """
-    thread.reject(message, f"{thread.address} only sends: it stands for a Shovel")
-
-
 @asynccontextmanager
 async def open_recipient(spec: RouterDestination, location: Location, shovel: str) -> AsyncIterator[ThreadWriter]:
     """Connect to a Router, and yield a shovel destination that sends messages through it.
@@ -206,4 +198,4 @@ async def open_recipient(spec: RouterDestination, location: Location, shovel: st
     The shovel sends from a Router thread (a named message endpoint). The argument `shovel` is that thread's name.
     """
     async with Process.connect(location.address, shovel, tls=location.tls, settings=SETTINGS) as process:
-        yield ThreadWriter(process, await process.thread(shovel, _refuse, manual_ack=True), spec)
+        yield ThreadWriter(process, await process.thread(shovel), spec)

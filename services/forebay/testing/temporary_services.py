@@ -13,6 +13,7 @@ from http.client import HTTPConnection, HTTPException
 from importlib.util import find_spec
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from types import TracebackType
 from typing import TYPE_CHECKING, ClassVar, Self
 
 from forebay.runtime.errors import ArgumentError, ForebayError
@@ -82,9 +83,14 @@ class TemporaryServices:
             raise
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(
+        self,
+        kind: type[BaseException] | None = None,
+        error: BaseException | None = None,
+        trace: TracebackType | None = None,
+    ) -> None:
         try:
-            self._clients.close()
+            self._clients.__exit__(kind, error, trace)
         finally:
             self.stop()
             self._reservations.close()
@@ -95,8 +101,10 @@ class TemporaryServices:
     async def __aenter__(self) -> Self:
         return await open_in_thread(self.__enter__, self.__exit__)
 
-    async def __aexit__(self, *_: object) -> None:
-        await clean_up(asyncio.get_running_loop().run_in_executor(None, self.__exit__))
+    async def __aexit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        await clean_up(asyncio.get_running_loop().run_in_executor(None, self.__exit__, kind, error, trace))
 
     @property
     def log(self) -> str:

@@ -10,7 +10,7 @@ from forebay.api import ManifestError, read_files
 from forebay.client import AnnouncerClient, OutfeedClient, Store
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
-from forebay.client.router import FlowSettings, Process, ProcessSettings, QueueLimits
+from forebay.client.router import Flag, FlowSettings, Process, ProcessSettings, QueueLimits
 from forebay.client.sync import SyncOutfeedClient, SyncStore
 
 
@@ -37,9 +37,9 @@ async def producer_with_a_timeout_around_drain(site):
 @pattern("price")
 async def handler_that_sends_if_it_cannot_reply(site):
     async def quote(thread, message):
-        try:
+        if Flag.REQUEST in message.flags:
             thread.reply(message, "price")
-        except ValueError:
+        else:
             thread.send(message.sender, "price")
 
     async def note(thread, message):

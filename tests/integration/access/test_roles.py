@@ -10,7 +10,7 @@ from cryptography.x509 import DNSName, IPAddress
 
 from forebay.client import Store
 from forebay.client.conduitservice import ConduitClient
-from forebay.client.router import Dropped, DroppedError, Flag, Process
+from forebay.client.router import Dropped, DroppedError, Flag, Process, UndeliveredError
 from forebay.console.server import ConsoleServer
 from forebay.console.source import Endpoint, Ref, Resource
 from forebay.runtime import PermissionDeniedError
@@ -192,6 +192,15 @@ async def test_router_receiver_sends_nothing_but_replies(services):
         clerk.multicast("safes", "open", flags=Flag.REPLY)
         [dropped] = await events.wait_for_events(Dropped)
         assert dropped.name == "skal-drop-denied"
+        # Without `on_event`, neither a refusal that a caller gets nor an allowed loss makes the block raise.
+        deaf = await receiver.thread("deaf")
+        deaf.send("safe", "open", flags=Flag.NONE)
+        deaf.multicast("safes", "open")
+        with pytest.raises(DroppedError, match="add role/sender"):
+            await deaf.send_confirmed("safe", "open")
+        deaf.send("safe", "open")
+        with pytest.raises(UndeliveredError, match=r"^1 sent message .* add role/sender"):
+            await receiver.flush()
         assert (await safe.request("teller", "ask", b"1")).body == b"1"
         for line in ("safe open", "safes open --group"):
             result = await services.command("receiver", f"router send {line}")

@@ -13,7 +13,7 @@ from forebay.cli.kubectl.problems import problems
 from forebay.cli.kubectl.tree import Branch
 from forebay.cli.status.report import summarize
 from forebay.cli.top.sampler import Sampler
-from forebay.client.router import FlowSettings, Process, ProcessSettings, QueueLimits
+from forebay.client.router import Flag, FlowSettings, Process, ProcessSettings, QueueLimits
 from forebay.conduit import configured_peers
 from forebay.console.kinds import KINDS
 from forebay.console.merge import build_snapshot
@@ -227,7 +227,7 @@ async def test_status_names_a_thread_that_holds_up_its_senders(tmp_path):
         await process.thread("frozen", Inbox(stalled=True))
         hub = await process.thread("hub")
         for _ in range(3):
-            hub.send("frozen", "news")
+            hub.send("frozen", "news", flags=Flag.NONE)
         await eventually(router.service.warnings)
         assert "frozen@local" in (await run_command(["forebay", "status", "--address", router.address], {})).out
 

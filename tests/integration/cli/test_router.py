@@ -192,7 +192,7 @@ async def test_trace_command_prints_a_routed_message_with_its_outcome(example):
         sender = await process.thread("sender")
 
         def traced():
-            sender.send("nobody", "m", b"hello")
+            sender.send("nobody", "m", b"hello", flags=Flag.NONE)
             return tracing.done()
 
         await eventually(traced, within=60, every=0.2)

@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from queue import SimpleQueue
 from unittest.mock import AsyncMock
 
@@ -21,7 +22,7 @@ from forebay.client import (
     UnavailableError,
 )
 from forebay.client.conduitservice import Publisher
-from forebay.client.router import Dropped, NoReplyError, Process, QueueLimits, RegistrationError
+from forebay.client.router import Dropped, NoReplyError, Process, QueueLimits, RegistrationError, UndeliveredError
 from forebay.client.sync import SyncConduitClient, SyncProcess
 from forebay.pb.announcer.v1.announcer_pb2 import ClientAnnounce
 from forebay.testing import TemporaryServices
@@ -131,8 +132,9 @@ def test_threads_share_a_router_thread_for_requests(services):
         shop = process.thread("shop")
         bodies = [b"%d" % number for number in range(20)]
         assert list(pool.map(lambda body: shop.request("echo", "ping", body).body, bodies)) == bodies
+        process.thread("silent", lambda *_: None)
         with pytest.raises(NoReplyError):
-            shop.request("shop", "ping", timeout=0.01)
+            shop.request("silent", "ping", timeout=0.01)
         with pytest.raises(RegistrationError):
             process.thread("echo")
         assert process.attached
@@ -156,9 +158,33 @@ def test_on_event_may_block_and_call_its_thread(services):
     assert isinstance(events.get(), Dropped)
 
 
+def test_handler_that_fails_goes_on_and_flush_raises_its_failure(services):
+    process = services.router()
+    process.thread("parser", lambda thread, message: thread.reply(message, "number", b"%d" % int(message.body)))
+    sender = process.thread("typist")
+    sender.send("parser", "text", b"ten")
+    assert sender.request("parser", "text", b"10").body == b"10"
+    with pytest.raises(UndeliveredError, match=r"parser@\w+ raised ValueError\)"):
+        process.flush()
+    process.flush()
+
+
+@pytest.mark.parametrize("error", [None, KeyError])
+@pytest.mark.parametrize("manager", [lambda process: process, closing], ids=["with", "close"])
+def test_end_of_a_process_raises_a_loss_unless_another_exception_is_on_its_way(services, manager, error):
+    def run():
+        with manager(SyncProcess(services.address_of("Router"), "careless")) as process:
+            process.thread("careless").send("careless", "note")
+            if error:
+                raise error
+
+    with pytest.raises(error or UndeliveredError):
+        run()
+
+
 def test_exit_in_a_handler_ends_only_its_thread(services):
     process = services.router()
-    quitter, caller = process.thread("quitter", lambda *_: sys.exit(3)), process.thread("survivor")
+    quitter, caller = process.thread("quitter", lambda *_: sys.exit(3), on_error="stop"), process.thread("survivor")
     caller.send("quitter", "stop")
     assert "a callback raised SystemExit(3)" in str(quitter.ended.exception())
     process.thread("successor", echo)

@@ -20,7 +20,7 @@ async def pending_request(attach, *, balanced=False):
     bob = await worker.thread("bob", inbox)
     bob.join("workers")
     client = await attach("one", PROBING)
-    alice = await client.thread("alice")
+    alice = await client.thread("alice", Inbox())
     await bob.send_confirmed("alice", "joined", handled=False)
     request = asyncio.create_task(
         alice.request("workers" if balanced else "bob", "ask", timeout=100, balanced=balanced)

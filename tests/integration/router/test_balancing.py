@@ -83,7 +83,7 @@ async def test_a_message_that_crashes_a_member_is_not_given_to_another(router, a
         raise RuntimeError
 
     two, second = await attach("two"), Inbox()
-    await add_member(router, two, "first", crash)
+    await add_member(router, two, "first", crash, on_error="stop")
     outcomes = await asyncio.gather(*submit(alice, 3), return_exceptions=True)
     assert list(map(type, outcomes)) == [OutcomeUnknownError, type(None), type(None)]
     assert numbers(second) == [1, 2]

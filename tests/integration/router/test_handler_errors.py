@@ -1,4 +1,4 @@
-"""A caller's mistake ends no thread that has `on_error="reject"`."""
+"""A caller's mistake ends no thread."""
 
 import asyncio
 import logging
@@ -8,7 +8,7 @@ import pytest
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.router.send import SendOptions, send_message
-from forebay.client.router import Dropped, DroppedError, OutcomeUnknownError, Process, ProcessSettings
+from forebay.client.router import Dropped, DroppedError, Flag, OutcomeUnknownError, Process, ProcessSettings
 from forebay.runtime.errors import ArgumentError
 from support.common.eventually import eventually
 from support.router.threads import Inbox
@@ -28,11 +28,11 @@ async def double(thread, message):
 @pytest.mark.parametrize("is_local", [False, True])
 async def test_exception_fails_only_its_message_and_is_logged_once(router, attach, caplog, handler, is_local):
     one, events = await attach("one"), Inbox()
-    bob = await (one if is_local else await attach("two")).thread("bob", handler, on_error="reject")
+    bob = await (one if is_local else await attach("two")).thread("bob", handler)
     alice = await one.thread("alice", on_event=events.on_event)
     bob.join("pool")
     await eventually(router.switch.groups.here)
-    reason = "skal-drop-rejected: the handler of bob@local raised ValueError: invalid literal"
+    reason = r"skal-drop-rejected: the handler of bob@local raised ValueError$"
     for recipient in ("bob", "pool"):
         for call in (alice.request, alice.send_confirmed):
             with pytest.raises(DroppedError, match=reason):
@@ -56,21 +56,23 @@ async def test_reply_that_nobody_awaits_does_not_end_a_thread(attach, handler):
     assert len(alice.queue) == 0
 
 
-async def test_handler_that_catches_the_error_of_reply_can_send_its_answer(attach):
+async def test_handler_can_tell_a_request_from_a_message(attach):
     async def answer(thread, message):
-        try:
+        if Flag.REQUEST in message.flags:
             thread.reply(message, "answer")
-        except ValueError:
-            thread.send(message.sender, "answer")
+        else:
+            thread.send(message.sender, "note")
 
     inbox = Inbox()
     await (await attach("two")).thread("bob", answer)
-    (await (await attach("one")).thread("alice", inbox)).send("bob", "ask")
-    assert [each.name for each in await inbox.wait_for_messages(1)] == ["answer"]
+    alice = await (await attach("one")).thread("alice", inbox)
+    alice.send("bob", "ask")
+    assert (await alice.request("bob", "ask")).name == "answer"
+    assert [each.name for each in await inbox.wait_for_messages(1)] == ["note"]
 
 
-@pytest.mark.parametrize(("on_error", "finished", "warnings"), [("stop", 0, 1), ("reject", 2, 0)])
-async def test_handler_continues_after_an_unawaited_reply_or_is_reported(attach, caplog, on_error, finished, warnings):
+@pytest.mark.parametrize("on_error", ["stop", "reject"])
+async def test_handler_continues_after_an_unawaited_reply(attach, on_error):
     done = []
 
     async def accept(thread, message):
@@ -81,15 +83,7 @@ async def test_handler_continues_after_an_unawaited_reply_or_is_reported(attach,
     alice = await (await attach("one")).thread("alice")
     for _ in range(2):
         await alice.send_confirmed("bob", "job")
-    assert len(done) == finished
-    assert caplog.text.count('start the thread with on_error="reject"') == warnings
-
-
-async def test_message_fails_if_an_unawaited_reply_prevents_its_manual_ack(attach):
-    await (await attach("two")).thread("bob", double, manual_ack=True)
-    alice = await (await attach("one")).thread("alice")
-    with pytest.raises(DroppedError, match="is not a request"):
-        await alice.send_confirmed("bob", "double", b"1")
+    assert len(done) == 2
 
 
 def reply_with_a_bad_field(thread, message):
@@ -117,7 +111,7 @@ async def fail_in_a_task_group(thread, message):
 async def test_unusual_errors_are_rejected_too(attach, handler):
     # A parallel run cannot report a test whose captured log has invalid text.
     logging.disable(logging.ERROR)
-    await (await attach("two")).thread("bob", handler, on_error="reject")
+    await (await attach("two")).thread("bob", handler)
     alice = await (await attach("one")).thread("alice")
     for _ in range(2):
         with pytest.raises(DroppedError, match="skal-drop-rejected"):
@@ -130,7 +124,7 @@ async def test_process_that_closes_cancels_a_running_handler(router, attach):
 
     alice = await (await attach("one")).thread("alice")
     async with Process.connect(router.address, "two", settings=ProcessSettings(shutdown_timeout=0.1)) as process:
-        bob = await process.thread("bob", hang, on_error="reject")
+        bob = await process.thread("bob", hang)
         request = asyncio.create_task(alice.request("bob", "ask"))
         await eventually(lambda: bob.turn)
     with pytest.raises(OutcomeUnknownError):
@@ -145,7 +139,7 @@ async def test_reply_that_precedes_an_exception_is_the_outcome_of_its_request(ro
         raise ValueError(message.name)
 
     one, events = await attach("one"), Inbox()
-    bob = await (one if is_local else await attach("two")).thread("bob", handle, on_error="reject")
+    bob = await (one if is_local else await attach("two")).thread("bob", handle)
     alice = await one.thread("alice", on_event=events.on_event)
     bob.join("pool")
     await eventually(router.switch.groups.here)
@@ -161,7 +155,7 @@ async def test_exception_after_a_manual_acknowledgement_does_not_reject_the_mess
         raise ValueError(message.name)
 
     events = Inbox()
-    await (await attach("two")).thread("bob", handle, manual_ack=True, on_error="reject")
+    await (await attach("two")).thread("bob", handle, manual_ack=True)
     alice = await (await attach("one")).thread("alice", on_event=events.on_event)
     alice.send("bob", "acknowledged")
     marker = alice.send("bob", "open")
@@ -172,7 +166,7 @@ async def test_exception_after_a_manual_acknowledgement_does_not_reject_the_mess
     ("recipient", "reply", "handled"), [("nobody", None, None), ("bob", 0.1, None), ("bob", None, 0.1)]
 )
 async def test_send_command_that_fails_is_not_reported_as_a_crash(router, attach, recipient, reply, handled):
-    await (await attach()).thread("bob")
+    await (await attach()).thread("bob", Inbox(stalled=True))
     options = SendOptions(
         recipient, "m", "", [], group=False, urgent=False, ttl=4, reply=reply, sender="", handled=handled
     )

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from forebay.client.channels import service_errors
-from forebay.client.router import Process, RouterClient, Severity, router_client
+from forebay.client.router import Flag, Process, RouterClient, Severity, router_client
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.runtime import InvalidArgumentError, NotFoundError, UnavailableError
 from support.common.eventually import eventually
@@ -107,7 +107,7 @@ async def test_router_status_reports_processes_threads_messages_and_drops(client
     await two.thread("bob", Inbox())
     alice = await one.thread("alice")
     alice.send("bob", "m")
-    alice.send("nobody", "m")
+    alice.send("nobody", "m", flags=Flag.NONE)
     await one.flush()
     status = await client.router()
     assert (status.router, status.domain, status.threads, status.messages) == ("router-0", "local", 2, 1)
@@ -118,7 +118,7 @@ async def test_router_status_reports_processes_threads_messages_and_drops(client
 async def test_router_metrics_count_processes_threads_and_drops(router, attach):
     one = await attach("one")
     alice = await one.thread("alice")
-    alice.send("nobody", "m")
+    alice.send("nobody", "m", flags=Flag.NONE)
     await one.flush()
     metrics = {
         (sample.name, *sample.labels.values()): sample.value

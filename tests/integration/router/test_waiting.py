@@ -85,7 +85,7 @@ def fail_blocking(thread, message):
 @pytest.mark.parametrize("is_local", [False, True])
 async def test_request_fails_when_its_handler_raises(attach, handler, is_local):
     one = await attach("one")
-    await (one if is_local else await attach("two")).thread("bob", handler)
+    await (one if is_local else await attach("two")).thread("bob", handler, on_error="stop")
     with pytest.raises(OutcomeUnknownError):
         await (await one.thread("alice")).request("bob", "m", timeout=60)
 

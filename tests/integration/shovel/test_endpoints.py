@@ -135,7 +135,7 @@ async def test_messages_sent_back_to_the_shovel_sender_thread_are_rejected(deplo
     await publish(source, [b"one"])
     await deployment.shovel(destination={"router": {"name": "router", "thread": "bob"}})
     await eventually(lambda: answers)
-    with pytest.raises(DroppedError, match="only sends"):
+    with pytest.raises(DroppedError, match="has no handler"):
         await answers[0]
 
 

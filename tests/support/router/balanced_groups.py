@@ -3,8 +3,8 @@
 from support.common.eventually import eventually
 
 
-async def add_member(router, process, name, handler, pattern=""):
-    thread = await process.thread(name, handler)
+async def add_member(router, process, name, handler, pattern="", **options):
+    thread = await process.thread(name, handler, **options)
     thread.join("workers", pattern)
     await eventually(lambda: router.switch.groups.of(name))
     return thread

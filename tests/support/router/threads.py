@@ -4,6 +4,9 @@ import asyncio
 import sys
 from contextlib import asynccontextmanager, suppress
 
+import pytest
+
+from forebay.client.router import UndeliveredError
 from support.common.environment import TESTS
 from support.common.eventually import eventually
 
@@ -49,6 +52,32 @@ class Inbox:
 
     def events_of(self, kind):
         return [event for event in self.events if isinstance(event, kind)]
+
+
+async def start_held(process, name, **options):
+    """Start a thread that takes no message from its queue, as if flow control had paused it."""
+    thread = await process.thread(name, Inbox(), **options)
+    thread.gate.held = True
+    return thread
+
+
+@asynccontextmanager
+async def undelivered(count):
+    """Expect `UndeliveredError` for `count` messages. Name it before a process in the same `async with`."""
+    with pytest.raises(UndeliveredError) as raised:
+        yield
+    assert raised.value.count == count, raised.value
+
+
+@asynccontextmanager
+async def cut_short(process):
+    """Open a process for a test that ends while its messages are still on their way."""
+    with suppress(UndeliveredError):
+        async with process:
+            try:
+                yield process
+            except UndeliveredError as error:
+                pytest.fail(f"messages were lost before the end: {error}")
 
 
 @asynccontextmanager

@@ -9,6 +9,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.dispatcher import InboundDispatcher
 from forebay.protocols.router.endpoint.outbox_registry import OutboxRegistry
 from forebay.router.gateway import embedded
+from support.router.threads import undelivered
 from support.router.virtual import FakeCall, scenario, settle
 
 DORMANT_AFTER_SECONDS = 1
@@ -38,7 +39,7 @@ async def count_work(domain):
 
 
 async def send_from_ended_process(domain):
-    async with domain.connect("shop", shutdown_timeout=0.1) as process:
+    async with undelivered(1), domain.connect("shop", shutdown_timeout=0.1) as process:
         (await process.thread("shop")).send("billing", "charge")
         await settle()
 

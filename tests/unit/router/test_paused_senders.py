@@ -15,17 +15,18 @@ from forebay.protocols.router.endpoint import handlers
 from forebay.protocols.router.endpoint.wait_probes import WaitProbes
 from forebay.router.gateway import embedded, gateway
 from support.router.simulation import simulate
-from support.router.threads import Inbox
+from support.router.threads import Inbox, cut_short
 
 HIGH = 20
 BATCH = 5
 BLOCK_LIMIT = 3.0
-HANDLER_LIMIT = 20.0
+LONG = 20.0
+"""Seconds in which the block limit passes several times."""
 SLOW = 0.5
 """Seconds per message with which a full queue takes longer than the block limit to drain."""
 SETTINGS = ProcessSettings(
     queue=QueueLimits(high=HIGH, low=HIGH // 2),
-    flow=FlowSettings(block_limit=BLOCK_LIMIT, handler_limit=HANDLER_LIMIT),
+    flow=FlowSettings(block_limit=BLOCK_LIMIT),
     outbox=OutboxSettings(window_messages=10 * HIGH),
     shutdown_timeout=0.1,
 )
@@ -59,7 +60,7 @@ class Network:
         node = self.simulation.west if is_west else self.simulation.east
         if self._process is None or self._place != "process":
             process = embedded.EmbeddedProcess(name, node.processes, (), self.simulation.loop)
-            self._process = await self._stack.enter_async_context(process)
+            self._process = await self._stack.enter_async_context(cut_short(process))
         return await self._process.thread(name, handler, **options)
 
     async def arrange(self, arrangement, *roles):
@@ -150,11 +151,11 @@ def test_sender_stays_paused_while_its_recipient_waits_for_a_slow_thread():
 
         async def forward(thread, message):
             thread.send(last.address, "job")
-            await thread.drain()  # This takes longer than the handler limit.
+            await thread.drain()
 
         middle = await network.thread("middle", forward)
         network.produce(await network.thread("producer"), middle)
-        assert await longest_queue(middle, 2 * HANDLER_LIMIT) < HIGH + BATCH
+        assert await longest_queue(middle, 2 * LONG) < HIGH + BATCH
         assert [(alarm.name, alarm.origin) for alarm in network.alarms] == [(STALLED, middle.address)]
 
     run(scenario)
@@ -281,24 +282,6 @@ def test_producer_that_holds_a_lock_which_its_worker_needs_goes_on_at_the_block_
             await asyncio.gather(produce(holder == 0), produce(holder == 1))
             await network.until(lambda: not len(worker.queue))
         assert [alarm.name for alarm in changes[:1]] == [STALLED]
-
-    run(scenario)
-
-
-@pytest.mark.parametrize(("handler", "limit"), [(None, 0.0), (working_for(1000), HANDLER_LIMIT)])
-@pytest.mark.slow
-def test_sender_resumes_with_an_alarm_if_its_recipient_is_stuck(handler, limit):
-    async def scenario(network):
-        worker = await network.thread("worker", handler)
-        sender = await network.thread("sender")
-        for _ in range(HIGH + 1):
-            sender.send("worker", "job")
-        await network.until(lambda: sender.gate.paused)
-        assert await network.until(lambda: not sender.gate.paused) == pytest.approx(limit + BLOCK_LIMIT, abs=1)
-        await asyncio.sleep(1)
-        [alarm] = network.alarms
-        assert (alarm.name, alarm.origin) == ("skal-block-limit", sender.address)
-        assert worker.address in alarm.comment
 
     run(scenario)
 
@@ -595,7 +578,7 @@ def test_wait_that_probes_cannot_see_ends_at_the_block_limit(place, is_direct):
         worker, producer = await network.thread("worker", work), await network.thread("producer", grant)
         network.produce(producer, worker if is_direct else await network.thread("middle", forward))
         # The producer sends one more batch when the worker stalls.
-        assert await longest_queue(worker, HANDLER_LIMIT) < HIGH + 2 * BATCH
+        assert await longest_queue(worker, LONG) < HIGH + 2 * BATCH
         assert len(handled) > HIGH
 
     run(scenario, place)
@@ -656,7 +639,7 @@ def test_timeout_around_drain_fires_only_with_until_room(place, caller, caplog):
             await thread.drain()
             assert thread.gate.paused
             with pytest.raises(TimeoutError):
-                async with asyncio.timeout(2 * HANDLER_LIMIT):
+                async with asyncio.timeout(2 * LONG):
                     await thread.drain(until_room=True)
             inbox.open.set()
             await thread.drain(until_room=True)
@@ -668,7 +651,7 @@ def test_timeout_around_drain_fires_only_with_until_room(place, caller, caplog):
             shop.send(shop.address, "start")
         else:
             await send(shop)
-        async with asyncio.timeout(4 * HANDLER_LIMIT):
+        async with asyncio.timeout(4 * LONG):
             assert not await was_paused
 
     run(scenario, place)
@@ -686,7 +669,7 @@ def test_handlers_that_drain_until_room_still_end_a_cycle():
         one, two = await network.thread("one", answer), await network.thread("two", answer)
         fill(one, two, 2 * HIGH)
         fill(two, one, 2 * HIGH)
-        await asyncio.sleep(HANDLER_LIMIT)
+        await asyncio.sleep(LONG)
         assert (len(one.queue), len(two.queue)) == (0, 0)
 
     run(scenario)

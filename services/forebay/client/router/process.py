@@ -22,7 +22,7 @@ class Process(BaseProcess):
             async def greet(thread: Thread, message: Message) -> None:
                 thread.reply(message, "greeting", b"hello " + message.body)
 
-            greeter = await process.thread("greeter", greet, on_error="reject")
+            greeter = await process.thread("greeter", greet)
             stop = asyncio.Event()
             asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stop.set)
             greeter.ended.add_done_callback(lambda _: stop.set())
@@ -34,6 +34,9 @@ class Process(BaseProcess):
     When the block ends without an error, the Router threads first handle their queued messages. The process then waits
     for the acknowledgements of the messages that they sent. Each of these two waits lasts at most `shutdown_timeout`.
     Await `flush` first to wait for as long as the recipients need.
+
+    Unless the block ends with an exception, it then raises `UndeliveredError` for the messages that have failed or are
+    still unconfirmed, if neither an `on_event` callback nor `flush` has reported them.
     """
 
     def __init__(

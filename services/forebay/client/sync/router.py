@@ -13,7 +13,7 @@ from typing import Any, Concatenate, ParamSpec, Self, TypeVar
 
 from forebay.client.channels import parse_target
 from forebay.client.errors import ClientError, ClosedError
-from forebay.client.router import Event, Process, ProcessSettings, QueueLimits, Thread
+from forebay.client.router import Event, Process, ProcessSettings, QueueLimits, Thread, UndeliveredError
 from forebay.client.secret import read_secret
 from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient
 from forebay.client.sync.callback_thread import CallbackThread
@@ -25,7 +25,6 @@ from forebay.protocols.router.endpoint.handlers import BlockingHandler
 from forebay.runtime import AddressError
 from forebay.runtime.arguments import Directory, Seconds
 from forebay.runtime.closing import Closing
-from forebay.runtime.ending import is_successful
 from forebay.util.callbacks import refuse_awaitable
 from forebay.util.cancellation import detach
 
@@ -151,7 +150,7 @@ class SyncThread(SyncHandle[Thread]):
     def ended(self) -> Future[None]:
         """A future that completes when this Router thread (message endpoint) has ended.
 
-        If an exception from its handler has ended it, the future has that exception.
+        If an exception has ended it, the future has that exception.
         """
         return self._ended
 
@@ -272,7 +271,7 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         on_event: Callable[[SyncThread, Event], object] | None = None,
         queue: QueueLimits | None = None,
         manual_ack: bool = False,
-        on_error: OnError = "stop",
+        on_error: OnError = "reject",
     ) -> SyncThread:
         """Register a Router thread, which is a named message endpoint, and start it. See `Process.thread`.
 
@@ -305,7 +304,11 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         return self._call(start)
 
     def flush(self) -> None:
-        """Wait until every message sent by this process has been acknowledged or has failed."""
+        """Wait until every message sent by this process has been acknowledged or has failed.
+
+        Raises:
+            UndeliveredError: Messages have failed, and the program has not been told. See `Process.flush`.
+        """
 
         async def flush(opener: _ProcessOpener) -> None:
             if opener.process:
@@ -318,8 +321,17 @@ class SyncProcess(SyncClient[_ProcessOpener]):
 
         Its Router threads first handle their queued messages, and wait for the acknowledgements of those that they
         sent. See `Process`.
+
+        Raises:
+            UndeliveredError: Messages have failed or are still unconfirmed, and the program has not been told. While
+                another exception is being handled, as in a `finally` clause, that is only logged.
         """
-        self._end(None)
+        is_handling_error = sys.exception() is not None
+        try:
+            self._end(None)
+        except UndeliveredError:
+            if not is_handling_error:
+                raise
 
     def __exit__(
         self,
@@ -327,9 +339,7 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         error: BaseException | None = None,
         trace: TracebackType | None = None,
     ) -> None:
-        if not is_successful(error):
-            self._end(error)
-        self.close()
+        self._end(error)
 
     def _end(self, error: BaseException | None) -> None:
         if _CALLBACK.process is self:
@@ -355,6 +365,7 @@ class SyncProcess(SyncClient[_ProcessOpener]):
 @atexit.register
 def _close_processes() -> None:
     """At program exit, try to deliver the pending messages of Router processes that were never closed."""
-    with suppress(ClientError):  # A forked process cannot close them, and they belong to its parent.
-        for process in list(_OPEN_PROCESSES):
+    for process in list(_OPEN_PROCESSES):
+        # A forked process cannot close them, and they belong to its parent. Undelivered messages have been logged.
+        with suppress(ClientError):
             process._end(getattr(sys, "last_value", None))

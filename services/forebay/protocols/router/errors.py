@@ -6,7 +6,7 @@ from forebay.runtime.errors import ForebayError
 
 
 class CoreError(ForebayError):
-    """Base of the errors of this module, except `NotARequestError`."""
+    """Base of the errors of this module."""
 
 
 class BadNameError(CoreError):
@@ -26,10 +26,6 @@ class FieldTypeError(CoreError):
     def __reduce__(self) -> tuple[Any, ...]:
         # A value of an unsupported type may not be picklable either.
         return *super().__reduce__()[:2], vars(self) | {"value": repr(self.value)}
-
-
-class NotARequestError(ValueError):
-    """`Thread.reply` was given a message that was not sent with `request`."""
 
 
 class MessageTooLargeError(CoreError):

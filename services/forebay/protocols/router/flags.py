@@ -9,12 +9,16 @@ class Flag(IntFlag):
     """Delivery options of a message. Combine them with `|`."""
 
     NONE = 0
+    """No options. With `Thread.send`, a failure of the message is not reported."""
     OUT_OF_ORDER_OK = pb.FLAG_OUT_OF_ORDER_OK
     """The recipient may get this message before earlier messages from the same sender."""
     DROP_OK = pb.FLAG_DROP_OK
     """The message may be lost: it is sent once, and never retransmitted."""
     NOTIFY_DROP = pb.FLAG_NOTIFY_DROP
-    """The sender receives a `Dropped` event if the message is dropped."""
+    """The sender receives a `Dropped` event if the message is dropped.
+
+    `Thread.send` adds it, unless its flags are `NONE` or include `DROP_OK`.
+    """
     URGENT = pb.FLAG_URGENT
     """The message goes ahead of the non-urgent messages in the recipient's queue."""
     MULTICAST = pb.FLAG_MULTICAST

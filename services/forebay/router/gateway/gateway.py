@@ -17,7 +17,6 @@ from forebay.protocols.router.endpoint.errors import ThreadEndedError
 from forebay.protocols.router.endpoint.settings import DEFAULT_PREFETCH
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.message import Message
 from forebay.protocols.router.skal import DROP_NO_NETWORK
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.router.gateway.embedded import EmbeddedProcess
@@ -152,7 +151,7 @@ class Gateway:
             limits = QueueLimits(group_bytes=settings.outlets.limit)
             with checking("start.name"):
                 name = start.name or _unique(DEFAULT_NAME)
-                thread = await process.thread(name, subscriber.handle, queue=limits, manual_ack=True)
+                thread = await process.thread(name, subscriber.handle, queue=limits, manual_ack=True, on_error="stop")
             member = thread.settlements.member
             member.prefetch, member.concurrent = start.prefetch or DEFAULT_PREFETCH, bool(start.prefetch)
             for group in start.groups:
@@ -277,15 +276,11 @@ async def _start_thread(caller: _Caller, key: SenderKey) -> Thread:
     try:
         await caller.started
         with checking("sender"):
-            thread = await caller.process.thread(_unique(key[0]), _refuse, manual_ack=True)
+            thread = await caller.process.thread(_unique(key[0]))
     except BaseException:
         del caller.senders[key]
         raise
     return thread
-
-
-async def _refuse(thread: Thread, message: Message) -> None:
-    thread.reject(message, f"{thread.address} only sends: it stands for a caller of Send or Request")
 
 
 def _unique(prefix: str) -> str:

@@ -36,7 +36,7 @@ async def world(directory, _redis=""):
             server.process("far") as far,
             server.process("shared") as process,
         ):
-            await far.thread("echo", echo, on_error="reject")
+            await far.thread("echo", echo)
             caller = await process.thread("caller")
             caller.raise_alarm("standing")
             yield RouterWorld(server, client, process, caller)

@@ -16,7 +16,7 @@ async def start_worker(process, name, journal):
         await journal.handle(message.body)
         thread.reply(message, "done", message.body)
 
-    worker = await process.thread(name, work, on_error="reject")
+    worker = await process.thread(name, work)
     worker.join("pool")
     await process.synchronize(worker)
 

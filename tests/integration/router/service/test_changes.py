@@ -7,7 +7,7 @@ from forebay.runtime import SettingsError, UnavailableError
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.router.server import KEY, RouterServer
-from support.router.threads import Inbox
+from support.router.threads import Inbox, start_held
 
 pytestmark = pytest.mark.slow
 
@@ -274,7 +274,7 @@ async def test_a_member_that_misses_broadcasts_degrades_the_router(make_router):
     router = make_router()
     await router.start()
     async with router.process("one") as one:
-        member = await one.thread("member", queue=QueueLimits(group_messages=1))
+        member = await start_held(one, "member", queue=QueueLimits(group_messages=1))
         member.join("news")
         for _ in range(3):
             member.multicast("news", "m")

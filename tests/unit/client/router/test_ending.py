@@ -11,7 +11,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.balancer import GATHER_SECONDS
 from forebay.runtime.ending import HANDOVER_SECONDS, UNFINISHED, until
 from forebay.runtime.errors import PermissionDeniedError
-from support.router.threads import Inbox
+from support.router.threads import Inbox, undelivered
 from support.router.virtual import FakeCall, now, scenario, settle
 
 
@@ -51,7 +51,7 @@ async def test_threads_that_keep_each_other_busy_do_not_delay_the_end(domain):
     async def bounce(thread, message):
         thread.send(message.sender, "ball")
 
-    async with asyncio.timeout(60), domain.connect("game", shutdown_timeout=math.inf) as process:
+    async with asyncio.timeout(60), undelivered(2), domain.connect("game", shutdown_timeout=math.inf) as process:
         ping = await process.thread("ping", bounce)
         await process.thread("pong", bounce)
         ping.send("pong", "ball")
@@ -63,7 +63,11 @@ async def test_queue_that_outlasts_the_shutdown_is_logged(domain, caplog):
     async def hang(thread, message):
         await asyncio.Future()
 
-    async with domain.connect("shop") as shops, domain.connect("billing", shutdown_timeout=0.05) as process:
+    async with (
+        undelivered(3),
+        domain.connect("shop") as shops,
+        domain.connect("billing", shutdown_timeout=0.05) as process,
+    ):
         await process.thread("billing", hang)
         shop = await shops.thread("shop")
         for _ in range(4):
@@ -122,7 +126,7 @@ async def test_job_that_crosses_the_end_of_its_worker_is_dropped_conclusively(do
 
 @scenario()
 async def test_failed_sends_without_on_event_share_a_log_entry(domain, caplog):
-    async with domain.connect("shop") as process:
+    async with undelivered(54), domain.connect("shop") as process:
         deaf = await process.thread("deaf")
         listener = await process.thread("listener", on_event=ignore)
         for _ in range(50):
@@ -150,14 +154,14 @@ async def test_failed_sends_without_on_event_share_a_log_entry(domain, caplog):
 
 @pytest.mark.parametrize("cause", ["handler", "on_event"])
 @scenario()
-async def test_crash_of_a_thread_names_the_remedy_only_if_it_would_help(domain, cause, caplog):
-    thread = await domain.thread("billing", fail, on_event=fail)
+async def test_crash_of_a_thread_is_logged_and_raised(domain, cause, caplog):
+    thread = await domain.thread("billing", fail, on_event=fail, on_error="stop" if cause == "handler" else "reject")
     thread.send("billing" if cause == "handler" else "nobody", "charge")
 
     with pytest.raises(ValueError):  # noqa: PT011 - the handler's own
         await thread.wait()
 
-    assert ('on_error="reject"' in entries(caplog, "thread crashed")[0]) == (cause == "handler")
+    assert len(entries(caplog, "thread crashed")) == 1
 
 
 @scenario()
@@ -171,7 +175,7 @@ async def test_late_handler_gets_its_whole_time_and_leaves_the_rest_for_receipts
 
     ended_after = []
     await domain.thread("deaf", ignore, manual_ack=True)
-    async with domain.connect("billing", shutdown_timeout=1) as process:
+    async with undelivered(2), domain.connect("billing", shutdown_timeout=1) as process:
         billing = await process.thread("billing", work)
         billing.send("billing", "first")
         await asyncio.sleep(0.3)
@@ -226,7 +230,7 @@ async def test_confirmed_message_that_remains_is_left_to_its_sender_to_report(do
 
 @scenario()
 async def test_message_that_fails_during_the_end_is_counted(domain, caplog):
-    async with domain.connect("shop") as process:
+    async with undelivered(3), domain.connect("shop") as process:
         shop = await process.thread("shop")
         for _ in range(3):
             shop.send("nobody", "job")
@@ -257,8 +261,10 @@ async def test_last_report_has_a_time_limit(domain):
     async def hang(thread, event):
         await asyncio.Future()
 
-    async with domain.connect("shop") as process:
-        (await process.thread("shop", on_event=hang)).send("nobody", "job")
+    async with undelivered(2), domain.connect("shop") as process:
+        shop = await process.thread("shop", on_event=hang)
+        for _ in range(3):
+            shop.send("nobody", "job")
         left_at = now()
 
     assert now() - left_at == pytest.approx(HANDOVER_SECONDS, abs=0.1)
@@ -267,7 +273,7 @@ async def test_last_report_has_a_time_limit(domain):
 @scenario()
 async def test_failures_that_a_stopped_thread_never_hears_of_are_logged_and_not_reported_later(domain, caplog):
     inbox = Inbox(stalled=True)
-    async with domain.connect("shop") as process:
+    async with undelivered(2), domain.connect("shop") as process:
         shop = await process.thread("shop", inbox, on_event=inbox.on_event)
         shop.send("shop", "order")
         shop.send("nobody", "job")
@@ -283,7 +289,7 @@ async def test_failures_that_a_stopped_thread_never_hears_of_are_logged_and_not_
 @scenario()
 async def test_events_that_wait_behind_the_last_message_of_a_thread_are_logged(domain, caplog):
     inbox = Inbox(stalled=True)
-    async with domain.connect("shop") as process:
+    async with undelivered(1), domain.connect("shop") as process:
         shop = await process.thread("shop", inbox, on_event=inbox.on_event)
         shop.send("shop", "order")
         shop.send("nobody", "job")

@@ -38,6 +38,7 @@ from forebay.protocols.router.skal import (
     DROP_DISCONNECTED,
     DROP_GROUP_FULL,
     DROP_NO_RECIPIENT,
+    DROP_REJECTED,
     DROP_SHUTDOWN,
     DROP_UNREADABLE,
     OUTCOME_UNKNOWN,
@@ -138,6 +139,10 @@ class InboundDispatcher:
             return
         if parcel.group and not process.filters.is_member(parcel.group, thread.name):
             self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"{thread.address} has left the group")
+            return
+        if not (thread.has_handler or parcel.flags & REPLY):
+            self._sequences.check(parcel)  # A reply that follows this batch must not wait for it.
+            self._refuse(parcel, pb.OUTCOME_SHUTDOWN, *thread.no_handler)
             return
         self._accept(parcel, messages, thread)
 
@@ -329,6 +334,9 @@ class InboundDispatcher:
         for name, matching in shares.items():
             thread = process.threads[name]
             if held_for and name != held_for:
+                continue
+            if not thread.has_handler:
+                process.outgoing.count(DROP_REJECTED, len(matching))
                 continue
             share = matching if thread.state is RUNNING else self._late_share(matching, thread, sender)
             if not share:

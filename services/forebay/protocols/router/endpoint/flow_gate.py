@@ -16,8 +16,8 @@ full recipient anyway. The rules are:
   the full queue does not use up this allowance, and so keeps running.
 - Each time that the same deadlock recurs, the allowance grows. Senders outside the cycle are paused meanwhile, because
   they would refill the queues.
-- If the recipient does not answer for `block_limit` seconds, the sender resumes. A full send window still pauses it,
-  because the window limits memory use.
+- If the recipient is unreachable, and so does not answer for `block_limit` seconds, the sender resumes. A full send
+  window still pauses it, because the window limits memory use.
 
 While a call of `drain(until_room=True)` is waiting, only a deadlock gives an allowance, and the sender does not resume
 because a recipient fails to answer.

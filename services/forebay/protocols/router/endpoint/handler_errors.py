@@ -1,17 +1,8 @@
-"""Wraps a handler so that an exception rejects one message instead of ending its named thread."""
+"""Logs the exceptions from a Router thread's handler, and describes them to the senders of the failed messages."""
 
-import asyncio
 from collections.abc import Callable
-from typing import Literal, TypeAlias, cast
+from typing import Literal, TypeAlias
 
-from forebay.protocols.router.endpoint.handlers import (
-    BlockingHandler,
-    BlockingThread,
-    Handler,
-    call_blocking,
-    finish_call,
-)
-from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.message import Message
 from forebay.util.library_log import LibraryLogger
 
@@ -49,42 +40,5 @@ class FailureLog:
                 sender=message.sender,
                 total=self._total,
             )
-        reason = f"the handler of {thread} raised {type(error).__name__}: {error}"
-        return reason.encode(errors="backslashreplace").decode()  # protobuf refuses lone surrogates
-
-
-def rejecting(handler: Handler, failures: FailureLog) -> Handler:
-    """Return a handler that rejects each message for which `handler` raises an exception."""
-
-    async def handle(thread: Thread, message: Message) -> None:
-        task = cast("asyncio.Task[None]", asyncio.current_task())
-        # Before Python 3.13, a TaskGroup whose task fails leaves a cancellation request behind, so only new ones count.
-        cancellations = task.cancelling()
-        try:
-            if (result := await handler(thread, message)) is not None:
-                await finish_call(result, message)
-        except (Exception, asyncio.CancelledError) as error:
-            if isinstance(error, asyncio.CancelledError) and task.cancelling() > cancellations:
-                raise
-            thread.fail(message, failures.record(thread.address, message, error))
-
-    return handle
-
-
-def rejecting_blocking(handler: BlockingHandler, failures: FailureLog) -> BlockingHandler:
-    """Wrap a blocking handler so that an exception rejects the current message instead of propagating.
-
-    Calls such as `send` in a blocking handler are queued and run later. An exception from one of these queued calls
-    also rejects the message.
-    """
-
-    def handle(thread: BlockingThread, message: Message) -> None:
-        try:
-            try:
-                call_blocking(handler, thread, message)
-            finally:
-                thread.flush()
-        except Exception as error:  # noqa: BLE001 `record` logs it
-            thread.fail(message, failures.record(thread.address, message, error))
-
-    return handle
+        # The exception's text can contain anything that the handler knows, such as a password.
+        return f"the handler of {thread} raised {type(error).__name__}"

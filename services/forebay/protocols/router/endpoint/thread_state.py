@@ -16,6 +16,8 @@
 - ENDED: The handler has ended. Replies are discarded, and the remaining events are reported one last time. Queued
   messages, except multicasts, are reported to their senders as dropped.
 
+A thread without a handler accepts only replies, in every state.
+
 Before STOPPED, the handler runs and events are delivered. A thread can send in every state before ENDED. It can skip
 states, but never returns to an earlier one, except that `draining = False` undoes `draining = True`.
 
@@ -26,8 +28,8 @@ work for a thread that has already stopped. These rules apply in FINISHING:
 - Load-balanced messages and multicasts from the thread's own process are still accepted. However, a load-balanced
   message goes to a group member in another process if there is one.
 - A thread refuses a message that it has caused itself, which breaks message loops; see `upstream`.
-- A thread without a handler accepts only replies. It may send to its own process only when it is used by another
-  thread's handler, or by a task of that handler while that other thread has messages to acknowledge.
+- A thread without a handler may send to its own process only when it is used by another thread's handler, or by a task
+  of that handler while that other thread has messages to acknowledge.
 """
 
 from enum import Enum, IntEnum, auto

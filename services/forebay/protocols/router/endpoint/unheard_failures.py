@@ -1,7 +1,8 @@
-"""Logs sent messages that have failed, when no `on_event` callback is notified of the failure."""
+"""Logs and raises the failures of sent messages, when no `on_event` callback is notified of them."""
 
 import math
 
+from forebay.protocols.router.endpoint.errors import UndeliveredError
 from forebay.protocols.router.events import Undelivered
 from forebay.util.library_log import LibraryLogger
 
@@ -47,3 +48,27 @@ class UnheardFailures:
             remedy="to handle such failures, start the sending thread with on_event, or use send_confirmed",
         )
         self._count = 0
+
+
+class Losses:
+    """Counts the failures that a program must learn of through an exception, because nothing else tells it."""
+
+    def __init__(self) -> None:
+        self.raised = 0
+        """Number of failures that have been raised so far."""
+        self._total = 0
+        self._latest: Undelivered
+
+    def record(self, event: Undelivered) -> None:
+        """Count a sent message that has failed."""
+        self._total += 1
+        self._latest = event
+
+    def raise_since(self, raised: int) -> None:
+        """Raise `UndeliveredError` if there are failures beyond the first `raised`.
+
+        A caller reads `raised` before it waits, so that all calls that wait for the same message raise its failure.
+        """
+        if self._total > raised:
+            self.raised = self._total
+            raise UndeliveredError(self._total - raised, self._latest)

@@ -26,7 +26,6 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.flow_gate import Wait
 from forebay.protocols.router.endpoint.mailbox import Mailbox
 from forebay.protocols.router.endpoint.thread import Thread, ThreadHost
-from forebay.protocols.router.flow_control import DEFAULT_HANDLER_LIMIT
 from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, CONTROL_TTL
 
 PROBE_TTL = 255
@@ -85,7 +84,7 @@ class WaitProbes:
         completed a cycle.
         """
         sender, probe = signal.sender, signal.probe
-        if sender == probe.origin and thread.has_handler:
+        if sender == probe.origin:
             self._answer(thread, sender)
         if not (probe.awaits_handler or _holds_up(thread, sender)):
             return  # The sender waits for a router or a link.
@@ -98,16 +97,13 @@ class WaitProbes:
     def _answer(self, thread: Thread, sender: str) -> None:
         """Tell a paused sender that this named thread is still working, and how long it has been stalled.
 
-        The duration is left out if the handler is configured as slow, or if this thread is itself paused by a recipient
-        that may have stalled. No answer is sent if the handler has exceeded its time limit.
+        The duration is left out while the handler is within its `handler_limit`, or if this thread is itself paused by
+        a recipient that may have stalled.
         """
         gate, now = thread.gate, self._process.clock.monotonic()
         started = thread.turn.started if thread.turn and not gate.held else now
-        handler_limit = self._process.settings.flow.handler_limit
-        if now - started > handler_limit:
-            return
         answer = pb.Signal(sender=thread.address, recipient=sender, kind=pb.SIGNAL_KIND_WORKING, ttl=CONTROL_TTL)
-        is_slow_by_design = handler_limit > DEFAULT_HANDLER_LIMIT
+        is_slow_by_design = now - started < self._process.settings.flow.handler_limit
         is_behind_stall = gate.held and any(wait.may_be_stalled for wait in gate.waits.values())
         if not (is_slow_by_design or is_behind_stall):
             answer.stalled_seconds = now - max(started, gate.released_at)

@@ -71,12 +71,16 @@ async def test_event_or_pause_comes_before_the_next_message(process, interruptio
     seen = []
     monkeypatch.setattr(handlers, "TURN_SECONDS", math.inf)
     async with asyncio.timeout(30), process:
-        full = await process.thread("full", queue=QueueLimits(high=1, low=1))
+        full = await process.thread("full", Inbox(), queue=QueueLimits(high=1, low=1))
         shop = await process.thread("shop", forward, on_event=lambda *_: seen.append("event"))
         if interruption == "event":
-            full.finish()
+            full.stop()
+        else:
+            full.gate.held = True  # Its queue stays full.
         shop.send("shop", "order")
         shop.send("shop", "order")
         await eventually(lambda: seen and not shop.turn and (shop.gate.held or not len(shop.queue)))
 
         assert seen[:3] == ([0, "event", 0] if interruption == "event" else [0])
+        full.gate.held = False
+        full.gate.wake()

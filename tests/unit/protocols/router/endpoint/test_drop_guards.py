@@ -46,9 +46,9 @@ async def test_message_without_a_deadline_or_before_it_is_handled(is_blocking, d
     thread.is_expired = lambda message: message.head.deadline <= 10
     handler = Mock() if is_blocking else AsyncMock()
     if is_blocking:
-        copy_context().run(_take_blocking_turn, thread, thread, handler)
+        copy_context().run(_take_blocking_turn, thread, thread, handler, None)
     else:
-        await _take_turn(thread, handler, Mock())
+        await _take_turn(thread, handler, None)
     assert (handler.called, thread.drop_expired.called) == (is_handled, not is_handled)
 
 

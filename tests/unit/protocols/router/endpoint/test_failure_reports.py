@@ -51,13 +51,13 @@ async def fail(thread, message):
 @pytest.mark.parametrize("manual_ack", [False, True])
 @scenario()
 async def test_exception_rejects_only_its_message_unless_the_handler_has_settled_it(domain, is_local, manual_ack):
-    shop, inbox, _ = await start_pair(domain, fail, is_local=is_local, manual_ack=manual_ack, on_error="reject")
+    shop, inbox, _ = await start_pair(domain, fail, is_local=is_local, manual_ack=manual_ack)
 
     marker = shop.send("billing", "charge")
     shop.send("billing", "charge", flags=0)
-    with pytest.raises(DroppedError, match="no such account"):
+    with pytest.raises(DroppedError, match=r"billing@local raised ValueError$"):
         await shop.send_confirmed("billing", "charge")
-    with pytest.raises(DroppedError, match="no such account"):
+    with pytest.raises(DroppedError, match=r"billing@local raised ValueError$"):
         await shop.request("billing", "settled")
     await shop.send_confirmed("billing", "settled")
     settled = shop.send("billing", "settled")
@@ -69,7 +69,7 @@ async def test_exception_rejects_only_its_message_unless_the_handler_has_settled
 
 @scenario()
 async def test_failed_broadcast_is_not_reported_to_its_sender(domain):
-    shop, inbox, billing = await start_pair(domain, fail, is_local=True, on_error="reject")
+    shop, inbox, billing = await start_pair(domain, fail, is_local=True)
     billing.join("news")
     await settle()
 

@@ -15,7 +15,7 @@ from forebay.client.router import (
 )
 from forebay.protocols.router.endpoint.thread_state import FINISHING
 from forebay.runtime.ending import UNFINISHED, until
-from support.router.threads import Inbox
+from support.router.threads import Inbox, undelivered
 from support.router.virtual import now, scenario, settle
 
 TIMEOUT = ProcessSettings().shutdown_timeout
@@ -134,7 +134,7 @@ async def test_message_back_to_an_earlier_stage_does_not_stop_the_pipeline(domai
         thread.send("parse", "stored")
 
     archived = []
-    async with domain.connect("stage") as stage:
+    async with undelivered(10), domain.connect("stage") as stage:
         first = await stage.thread("parse", parse)
         last = await stage.thread("archive", archive, manual_ack=True)
         first.send("archive", "record", b"early")
@@ -193,7 +193,7 @@ async def test_cycle_through_a_pool_of_the_same_process_ends(domain):
         thread.send("pool", "page", balanced=True)
 
     ended_at = []
-    async with domain.connect("crawler", shutdown_timeout=2) as process:
+    async with undelivered(1), domain.connect("crawler", shutdown_timeout=2) as process:
         for name in "first", "second":
             (thread := await process.thread(name, crawl)).join("pool")
         thread.send("pool", "page", balanced=True)
@@ -238,7 +238,7 @@ async def test_handler_can_pass_on_with_a_send_only_thread_but_not_to_itself(dom
         output.send("work", "again", b"again")
 
     archive = Inbox()
-    async with domain.connect("stage") as stage:
+    async with undelivered(10), domain.connect("stage") as stage:
         await stage.thread("archive", archive)
         await stage.thread("work", work)
         output = await stage.thread("output")
@@ -381,7 +381,7 @@ async def test_resending_to_a_stopped_thread_lets_other_tasks_run(domain):
         thread.send("slow", "job")
 
     events = []
-    async with domain.connect("shop", shutdown_timeout=0) as process:
+    async with undelivered(1), domain.connect("shop", shutdown_timeout=0) as process:
         slow = await process.thread("slow", Inbox(stalled=True))
         shop = await process.thread("shop", on_event=resend)
         shop.send("slow", "job")
@@ -450,16 +450,6 @@ async def test_manual_ack_collector_does_not_delay_the_end_with_either_remedy(do
     assert now() - left_at < 1
     assert list(map(type, inbox.events)) == [Dropped] * (len(BODIES) - len(stored))
     assert (stored == BODIES) == (remedy == "flush while ending")
-
-
-@scenario()
-async def test_queue_of_a_send_only_thread_does_not_delay_the_end(domain, caplog):
-    async with domain.connect("shop") as process:
-        (await process.thread("deaf")).send("deaf", "note")
-        left_at = now()
-
-    assert now() - left_at < 0.1
-    assert "had received were not handled" in caplog.text
 
 
 @scenario()
@@ -623,7 +613,7 @@ async def test_cycle_through_the_timers_of_a_manual_ack_thread_ends(domain):
     async def crawl(thread, message):
         asyncio.get_running_loop().call_later(0.1, go_on, thread, message)
 
-    async with domain.connect("crawler") as process:
+    async with undelivered(1), domain.connect("crawler") as process:
         (await process.thread("crawl", crawl, manual_ack=True)).send("crawl", "page")
         left_at = now()
 

@@ -1,6 +1,7 @@
 """A full queue or send window pauses a sender, which then resumes. `test_paused_senders.py` has the harder cases."""
 
 import asyncio
+from contextlib import suppress
 
 import pytest
 
@@ -48,9 +49,11 @@ async def test_sender_resumes_as_soon_as_the_queue_is_short(domain, is_local, se
 @either_place
 @scenario()
 async def test_sender_resumes_as_soon_as_the_recipient_has_ended(domain, is_local):
-    _, billing, draining = await fill(domain, None, is_local=is_local)
+    inbox = Inbox(stalled=True)
+    _, billing, draining = await fill(domain, inbox, is_local=is_local)
 
     billing.stop()
+    inbox.open.set()
 
     await asyncio.wait_for(draining, 0.05)
 
@@ -91,14 +94,32 @@ async def test_stalled_recipient_lets_one_message_pass_and_has_an_alarm_until_it
     assert (draining.done(), alarm_names(domain)) == (True, [])
 
 
+@either_place
 @scenario()
-async def test_wait_for_a_thread_without_a_handler_ends_with_an_alarm(domain):
-    _, _, draining = await fill(domain, None, is_local=True, flow=FlowSettings(block_limit=2))
-
+async def test_recipient_that_is_stalled_for_hours_still_gets_one_message_in_each_interval(domain, is_local):
+    shop, billing, draining = await fill(domain, Inbox(stalled=True), is_local=is_local)
+    billing.turn.started -= 24 * 3600
     await draining
-    await settle()
+    queued = len(billing.queue)
 
-    assert alarm_names(domain) == ["skal-block-limit"]
+    with suppress(TimeoutError):
+        async with asyncio.timeout(3.5 * FlowSettings().block_limit):
+            for _ in range(100):
+                shop.send("billing", "charge")
+                await shop.drain()
+
+    assert (len(billing.queue) - queued, alarm_names(domain)) == (4, ["skal-recipient-stalled"])
+
+
+@scenario()
+async def test_slow_handler_counts_as_stalled_only_after_its_limit(domain):
+    flow = FlowSettings(block_limit=2, handler_limit=10)
+    _, _, draining = await fill(domain, Inbox(stalled=True), is_local=True, flow=flow)
+
+    await asyncio.sleep(9)
+    assert (draining.done(), alarm_names(domain)) == (False, [])
+    await asyncio.sleep(8)
+    assert (draining.done(), alarm_names(domain)) == (True, ["skal-recipient-stalled"])
 
 
 @pytest.mark.parametrize("balanced", [False, True])

@@ -100,9 +100,9 @@ async def test_thread_takes_the_messages_that_its_state_accepts_and_the_others_a
         remote.multicast("pool", "broadcast")
         await settle()
 
-        expected = set() if (state, kind) == (FINISHING, "send-only") else TAKEN[state]
+        expected = set() if kind == "send-only" else TAKEN[state]
         assert sorted(subject.taken) == sorted(expected)
-        assert sorted(subject.handled) == ([] if kind == "send-only" else sorted(expected))
+        assert sorted(subject.handled) == sorted(expected)
         reported = {markers.get(event.original_marker) for event in inbox.events} - {None}
         assert reported == {"copy", "direct", "local"} - expected
         if "local-confirmed" not in expected:
