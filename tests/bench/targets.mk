@@ -139,6 +139,10 @@ bench-driver: venv ## Measure the share of a deletion and of a large compaction 
 bench-durable: venv ## Measure the CPU time of publishing and consuming durable samples
 	$(BENCH) bench.durable_bench $(ARGS)
 
+.PHONY: bench-durability
+bench-durability: venv ## Compare durable confirmations at each durability of a Spill, with syncs of 2 ms
+	$(BENCH) bench.durability_bench $(ARGS)
+
 .PHONY: bench-outage
 bench-outage: venv ## Count the messages that a Spill takes during an outage, with and without a Compaction
 	$(BENCH) bench.outage_bench $(ARGS)

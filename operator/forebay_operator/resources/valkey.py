@@ -81,7 +81,7 @@ def valkey_set(
         name,
         service=name,
         template=template,
-        storage=managed.storage,
+        storage=managed.volume_size,
         storage_class=managed.storage_class_name or settings.valkey.storage_class,
     )
 
@@ -133,7 +133,7 @@ def command(spill: Spill, managed: ManagedSpill) -> tuple[str, ...]:
         "dir": DATA,
         "port": str(VALKEY_PORT),
         "appendonly": "yes",
-        "appendfsync": spill.spec.durability.value,
+        "appendfsync": str(spill.spec.effective_durability),
         "save": "",
         "maxmemory": str(managed.memory),
         "maxmemory-policy": "noeviction",

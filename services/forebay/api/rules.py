@@ -248,9 +248,9 @@ class DeterminedBy:
         return f"`{self.field}` is determined by `{self.other}`: {cases}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """Yield an error if the field does not have the required value."""
+        """Yield an error if the field is set to another than the required value."""
         required = dict(self.pairs).get(get_field(value, self.other))
-        if required is not None and get_field(value, self.field) != required:
+        if required is not None and get_field(value, self.field) not in (None, required):
             yield self.problem(get_field(value, self.other), required)
 
     def problem(self, value: str, required: str) -> Problem:

@@ -270,9 +270,9 @@ class ServiceNode(Listener):
         self._publishers[handle.number] = publisher
         return publisher
 
-    async def _stored(self, rid: int) -> None:
+    async def _stored(self, rid: int, on_disk: bool) -> None:
         if self.durable:
-            await self.durable.stored(rid)
+            await self.durable.stored(rid, on_disk)
 
     def _publish(self, options: PublisherOptions) -> PublisherHandle:
         number = self.runtime.participant.declare_publisher(

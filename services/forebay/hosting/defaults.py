@@ -101,8 +101,8 @@ class _Checker:
 
 def _small_volume(spill: Spill) -> Iterator[WarningRule]:
     managed = spill.spec.managed
-    if managed and managed.storage < VOLUME_FACTOR * managed.memory:
-        sizes = f"is {format_size(managed.storage)}, less than {VOLUME_FACTOR} times the memory"
+    if managed and managed.volume_size < VOLUME_FACTOR * managed.memory:
+        sizes = f"is {format_size(managed.volume_size)}, less than {VOLUME_FACTOR} times the memory"
         problem = f"{sizes}, so the volume can fill, and backlogs can then not even be read"
         remedy = f"set it to {format_size(VOLUME_FACTOR * managed.memory)} or more, or lower spec.managed.memory"
         yield WarningRule("Spill", "managed.storage", AllOf(), problem, remedy)

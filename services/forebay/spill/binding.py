@@ -49,6 +49,7 @@ class SpillBinding:
         self.spill = Spill(client_settings(url, durability, self._directory), self._service, uid, self._name)
         self.spill.label = lambda owner: f"{self._resource}/{self._label(owner)}"
         self.spill.on_filling(self._log_filling)
+        self.spill.sync_confirmations(enabled=durability is not Durability.EVERYSEC)
         self._url = url
         return self.spill
 
@@ -97,8 +98,11 @@ class SpillBinding:
         """Apply the Redis URL of a new configuration, and return an error message or "".
 
         For the first non-empty URL, create the client and pass it to `on_open`. For later URLs, update the client's
-        credentials and options.
+        credentials and options, and whether durable subscriptions wait for the disk.
         """
         if url and self.spill is None:
             on_open(self.open(url, durability, uid))
-        return self.update(url)
+        problem = self.update(url)
+        if url and self.spill and not problem:
+            self.spill.sync_confirmations(enabled=durability is not Durability.EVERYSEC)
+        return problem

@@ -62,6 +62,8 @@ class Spill:
         self.metrics = SpillMetrics()
         self.losses = LossTracker()
         self.always_durable = settings.durability == "always"
+        self.syncs_confirmations = False
+        """Whether a durable subscription must wait for the disk itself, because its writes do not."""
         self._settings = settings
         self._service = service
         self._uid = uid
@@ -183,6 +185,12 @@ class Spill:
         for predecessor in self._predecessors.values():
             predecessor.authenticate(url)
 
+    def sync_confirmations(self, *, enabled: bool) -> None:
+        """Set whether durable subscriptions confirm samples only when they are on disk, even if writes do not wait."""
+        self.syncs_confirmations = enabled and self._address.persistent and not self.always_durable
+        for predecessor in self._predecessors.values():
+            predecessor.sync_confirmations(enabled=enabled)
+
     def on_lease_lost(self, listener: Callable[[], None]) -> None:
         """Register a listener that is called when a periodic check finds that a backlog's lease is lost.
 
@@ -264,6 +272,7 @@ class Spill:
                 settings = replace(self._settings, holder="", is_service=False)
                 client = self._predecessors[uid] = Spill(settings, self._service, uid)
                 client.label, client._share = self.label, self._share
+                client.syncs_confirmations = self.syncs_confirmations
                 client.losses, client._lease_listeners = self.losses, self._lease_listeners
                 # The predecessor lists its UID among the adopted ones while it holds a lease.
                 client._lineage = self._adopted

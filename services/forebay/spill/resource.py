@@ -82,7 +82,7 @@ def _options(spec: SpillSpec, read: ReadSecret) -> str:
 def client_settings(url: str, durability: Durability | None, directory: Path) -> SpillSettings:
     """Return the settings for a service's Redis client.
 
-    The service's data `directory` stores the ID under which it holds leases. `durability` defaults to `everysec`.
+    The service's data `directory` stores the ID under which it holds leases.
     """
     return SpillSettings(
         url=url,

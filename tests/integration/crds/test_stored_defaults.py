@@ -21,6 +21,7 @@ pytestmark = pytest.mark.slow
 FORMER_DEFAULTS = {
     "storequeues": {"overflow": "DropHead", "alwaysPersistent": False},
     "stores": {"minInSyncReplicas": 1, "mqtt.keepRefusedMessages": False},
+    "spills": {"durability": "everysec", "managed.storage": "8GiB"},
 }
 MANIFESTS = [
     queue("omitted", maxLength=5),
@@ -29,6 +30,9 @@ MANIFESTS = [
     manifest("Store", "omitted", mirrors=2),
     manifest("Store", "stated", mirrors=2, minInSyncReplicas=1, mqtt={"keepRefusedMessages": False}),
     manifest("Store", "other", mirrors=2, minInSyncReplicas=2, mqtt={"keepRefusedMessages": True}),
+    manifest("Spill", "omitted", managed={}),
+    manifest("Spill", "stated", managed={"storage": "8GiB"}, durability="everysec"),
+    manifest("Spill", "other", managed={"storage": "9GiB"}, durability="always"),
 ]
 
 

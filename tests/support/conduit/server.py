@@ -21,6 +21,9 @@ class ConduitProcess(ServiceHarness):
 
     def __init__(self, directory: Path, name: str, redis: str = "", **spec: Any) -> None:
         super().__init__(directory, name, redis, FAST | spec)
+        if redis:
+            # A test server syncs once a second, so by default every durable confirmation would take that long.
+            self.spill["durability"] = "everysec"
         self.udp_port = free_port()
         self.keys: dict[str, str] = {}
         """Data of the Secret `keys`."""

@@ -12,6 +12,7 @@ class MemoryTimetable:
 
     owner, missing = "owner", 0
     packing = PackingCounts()
+    needs_sync = False
 
     def __init__(self):
         self.rows = {}

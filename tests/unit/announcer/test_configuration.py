@@ -3,7 +3,6 @@
 import pytest
 
 from forebay.announcer.configuration import select
-from forebay.api.v1alpha1 import Durability
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.security.secret import Secret
 from support.common.manifests import NAMESPACE, announcer, forwarder, manifest, spill
@@ -35,7 +34,7 @@ def test_valid_configuration_reports_every_resource_as_applied():
     assert selection.present
     assert selection.resource.metadata.name == "main"
     assert (names(selection.forwarders), names(selection.paused)) == (["a"], ["b"])
-    assert (selection.url, selection.durability) == ("redis://127.0.0.1:6379/0", Durability.EVERYSEC)
+    assert (selection.url, selection.durability) == ("redis://127.0.0.1:6379/0", None)
     assert [(each.kind, each.name) for each in selection.results] == [
         ("Spill", "main"), ("Announcer", "main"), ("Forwarder", "a"), ("Forwarder", "b"),
     ]  # fmt: skip

@@ -10,7 +10,13 @@ from support.common.risky_manifests import manifest
 
 @pytest.mark.parametrize(
     ("managed", "remedy"),
-    [({}, ""), ({"storage": "1GiB"}, "1536MiB"), ({"storage": "1536MiB"}, ""), ({"memory": "4GiB"}, "12GiB")],
+    [
+        ({}, ""),
+        ({"storage": "1GiB"}, "1536MiB"),
+        ({"storage": "1536MiB"}, ""),
+        ({"memory": "4GiB"}, ""),
+        ({"memory": "4GiB", "storage": "8GiB"}, "12GiB"),
+    ],
 )
 def test_volume_needs_three_times_the_memory(managed, remedy):
     spill = read_object(manifest("Spill", managed=managed)).resource

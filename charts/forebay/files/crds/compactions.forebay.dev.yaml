@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:08c624e26110118f4e69ce595e4506535d2fd0a728fe9cc8b88804dbd8cfec04
+    forebay.dev/checksum: sha256:4afd8a7e476420ec75744d6110bbd4e9d761af90f1fe65b2f7a303188b8c3d9b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2064,28 +2064,35 @@ spec:
             - job
             - targetRef
             x-kubernetes-validations:
-            - rule: self.job != "compact-spill" || self.targetRef.kind == "Spill"
+            - rule: self.job != "compact-spill" || !(has(self.targetRef) && has(self.targetRef.kind)) || self.targetRef.kind
+                == "Spill"
               message: must be Spill when job is compact-spill; change one of them
               fieldPath: .targetRef.kind
-            - rule: self.job != "compact-outcomes" || self.targetRef.kind == "Outfeed"
+            - rule: self.job != "compact-outcomes" || !(has(self.targetRef) && has(self.targetRef.kind)) || self.targetRef.kind
+                == "Outfeed"
               message: must be Outfeed when job is compact-outcomes; change one of them
               fieldPath: .targetRef.kind
-            - rule: self.job != "feed-report" || self.targetRef.kind == "Outfeed"
+            - rule: self.job != "feed-report" || !(has(self.targetRef) && has(self.targetRef.kind)) || self.targetRef.kind
+                == "Outfeed"
               message: must be Outfeed when job is feed-report; change one of them
               fieldPath: .targetRef.kind
-            - rule: self.job != "verify-messages" || self.targetRef.kind == "Outfeed"
+            - rule: self.job != "verify-messages" || !(has(self.targetRef) && has(self.targetRef.kind)) || self.targetRef.kind
+                == "Outfeed"
               message: must be Outfeed when job is verify-messages; change one of them
               fieldPath: .targetRef.kind
-            - rule: self.job != "archive" || self.targetRef.kind == "Store"
+            - rule: self.job != "archive" || !(has(self.targetRef) && has(self.targetRef.kind)) || self.targetRef.kind ==
+                "Store"
               message: must be Store when job is archive; change one of them
               fieldPath: .targetRef.kind
-            - rule: self.job != "replay" || self.targetRef.kind == "Store"
+            - rule: self.job != "replay" || !(has(self.targetRef) && has(self.targetRef.kind)) || self.targetRef.kind == "Store"
               message: must be Store when job is replay; change one of them
               fieldPath: .targetRef.kind
-            - rule: self.job != "convert-archive" || self.targetRef.kind == "Store"
+            - rule: self.job != "convert-archive" || !(has(self.targetRef) && has(self.targetRef.kind)) || self.targetRef.kind
+                == "Store"
               message: must be Store when job is convert-archive; change one of them
               fieldPath: .targetRef.kind
-            - rule: self.job != "backfill" || self.targetRef.kind == "Store"
+            - rule: self.job != "backfill" || !(has(self.targetRef) && has(self.targetRef.kind)) || self.targetRef.kind ==
+                "Store"
               message: must be Store when job is backfill; change one of them
               fieldPath: .targetRef.kind
             - rule: '!(has(self.threshold)) || has(self.job) && self.job in ["compact-spill", "archive"]'

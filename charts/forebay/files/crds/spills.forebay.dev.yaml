@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d102cb05bf47057dd26fb7c4e423514f77af450c75e9cfb8814cf8d7fb5944e3
+    forebay.dev/checksum: sha256:c82d8cea676d6b0f76b4b4245d201f341040036ed3934bcde38c4e7801adc0ea
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -118,8 +118,8 @@ spec:
                     - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
                       message: expected lower-case letters, digits, '-' and '.', starting and ending with a letter or digit
                   storage:
-                    description: Size of the server's volume in Kubernetes. It needs three times `memory` to rewrite its append-only
-                      file.
+                    description: 'Size of the server''s volume in Kubernetes. It needs three times `memory` to rewrite its
+                      append-only file. Default: the larger of 8GiB and three times `memory`.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -130,11 +130,9 @@ spec:
                     - rule: 'type(self) == int ? self >= 1073741824 && self <= 70368744177664 : [quantity(self.replace(''KB'',
                         ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1073741824'')) && !size.isGreaterThan(quantity(''70368744177664'')))'
                       message: expected 1GiB to 64TiB, as a number with a unit, e.g. 10MB or 16MiB
-                    default: 8GiB
                   memory:
                     description: Memory in which the Valkey server stores the services' backlogs. When the memory is full,
-                      the server refuses new entries. An Outfeed then keeps them on its own disk. If you raise this value,
-                      keep `storage` at least three times as large.
+                      the server refuses new entries. An Outfeed then keeps them on its own disk.
                     anyOf:
                     - type: integer
                     - type: string
@@ -1332,15 +1330,16 @@ spec:
                   message: cannot be set, since Valkey calls no server
                   fieldPath: .pod.caFrom
               durability:
-                description: When a write to Redis counts as complete. With `everysec`, a service waits only for the reply
-                  of Redis. A power loss can then lose the last second of entries. An Outfeed queues them again from its disk,
-                  but other services lose them, also from a durable subscription. With `always`, a service waits until Redis
-                  has synced the write to disk, which is slower. Your own server then needs `appendfsync always`.
+                description: 'When a write to Redis counts as complete. With `always`, a service waits until Redis has synced
+                  each write to disk. Your own server then needs `appendfsync always`. With `everysec`, a service waits only
+                  for the reply of Redis. A power loss can then lose the last second of entries. An Outfeed queues them again
+                  from its disk, but other services lose them, also from a durable subscription. Default: `everysec` with
+                  `persistence: optional`, and otherwise `always` for a managed server. With your own server, a durable subscription
+                  confirms samples when they are on disk, and no other write waits for the disk.'
                 type: string
                 enum:
                 - everysec
                 - always
-                default: everysec
               persistence:
                 description: Whether the server must keep an append-only file. Set it to `optional` to accept a server without
                   one, such as a hosted Redis. If that server restarts, an Outfeed rebuilds its backlogs from disk, but other
@@ -2636,7 +2635,7 @@ spec:
               message: cannot be set together with url; remove one of them
               reason: FieldValueForbidden
               fieldPath: .urlFrom
-            - rule: self.persistence != "optional" || self.durability == "everysec"
+            - rule: self.persistence != "optional" || !(has(self.durability)) || self.durability == "everysec"
               message: must be everysec when persistence is optional; change one of them
               fieldPath: .durability
             - rule: '!has(self.tls) || has(self.urlFrom) || (has(self.url) && self.url.startsWith(''rediss''))'

@@ -206,7 +206,8 @@ def _(rule: Distinct, model: type[Model]) -> Iterator[Validation]:
 @rule_validations.register
 def _(rule: DeterminedBy, model: type[Model]) -> Iterator[Validation]:
     for value, required in rule.pairs:
-        pair = f"self.{rule.other} != {cel.literal(value)} || self.{rule.field} == {cel.literal(required)}"
+        agrees = f"!({cel.has_field(rule.field)}) || self.{rule.field} == {cel.literal(required)}"
+        pair = f"self.{rule.other} != {cel.literal(value)} || {agrees}"
         yield _validation(pair, rule.problem(value, required))
 
 

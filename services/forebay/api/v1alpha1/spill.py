@@ -10,6 +10,7 @@ from forebay.api.v1alpha1.metadata import BLANKS, WORD, Resource, SecretReferenc
 from forebay.api.v1alpha1.workload import PodOptions, VolumeOptions, memory_set_by
 from forebay.api.values import Duration, Flag, Size, Text
 from forebay.util.sizes import GIBIBYTE, MEBIBYTE
+from forebay.util.spill_usage import VOLUME_FACTOR
 
 HOST = rf"[^{BLANKS}@,/?#]+"
 HOSTS = f"{HOST}(,{HOST})*"
@@ -81,13 +82,15 @@ class ManagedSpill(VolumeOptions):
         ClusterRule("!self.?pod.?caFrom.hasValue()", "pod.caFrom", "cannot be set, since Valkey calls no server"),
     )
 
-    storage: Annotated[int, Size("1GiB", "64TiB")] = 8 * GIBIBYTE
-    """Size of the server's volume in Kubernetes. It needs three times `memory` to rewrite its append-only file."""
+    storage: Annotated[int, Size("1GiB", "64TiB")] | None = None
+    """Size of the server's volume in Kubernetes. It needs three times `memory` to rewrite its append-only file.
+
+    Default: the larger of 8GiB and three times `memory`.
+    """
     memory: Annotated[int, Size("64MiB", "1TiB")] = 512 * MEBIBYTE
     """Memory in which the Valkey server stores the services' backlogs.
 
-    When the memory is full, the server refuses new entries. An Outfeed then keeps them on its own disk. If you raise
-    this value, keep `storage` at least three times as large.
+    When the memory is full, the server refuses new entries. An Outfeed then keeps them on its own disk.
     """
     image: Annotated[str, Text(WORD, "a container image name", max_length=512)] | None = None
     """Container image of the server in Kubernetes. Defaults to Forebay's image."""
@@ -98,6 +101,11 @@ class ManagedSpill(VolumeOptions):
 
     A change restarts the server and its services, in an order that keeps the backlogs. Default: false.
     """
+
+    @property
+    def volume_size(self) -> int:
+        """The size of the server's volume: `storage`, or its default."""
+        return self.storage or max(8 * GIBIBYTE, VOLUME_FACTOR * self.memory)
 
 
 class SpillSpec(Model):
@@ -122,13 +130,15 @@ class SpillSpec(Model):
     """Source of the URL of an existing server. Use it instead of `url` if the URL contains a password or options."""
     managed: ManagedSpill | None = None
     """Runs a Valkey server for this Spill: a StatefulSet in Kubernetes, or an embedded server otherwise."""
-    durability: Durability = Durability.EVERYSEC
+    durability: Durability | None = None
     """When a write to Redis counts as complete.
 
-    With `everysec`, a service waits only for the reply of Redis. A power loss can then lose the last second of entries.
-    An Outfeed queues them again from its disk, but other services lose them, also from a durable subscription. With
-    `always`, a service waits until Redis has synced the write to disk, which is slower. Your own server then needs
-    `appendfsync always`.
+    With `always`, a service waits until Redis has synced each write to disk. Your own server then needs `appendfsync
+    always`. With `everysec`, a service waits only for the reply of Redis. A power loss can then lose the last second of
+    entries. An Outfeed queues them again from its disk, but other services lose them, also from a durable subscription.
+
+    Default: `everysec` with `persistence: optional`, and otherwise `always` for a managed server. With your own server,
+    a durable subscription confirms samples when they are on disk, and no other write waits for the disk.
     """
     persistence: Persistence = Persistence.REQUIRED
     """Whether the server must keep an append-only file.
@@ -146,6 +156,18 @@ class SpillSpec(Model):
     """
     detached_retention: Annotated[timedelta, Duration("0s", "365d")] = timedelta(days=7)
     """Retention period for the keys of a deleted service, after which a Job purges them. Only used in Kubernetes."""
+
+    @property
+    def effective_durability(self) -> Durability | None:
+        """`durability` or its default. With None, only the confirmations of durable subscriptions wait for the disk."""
+        if self.durability is None and self.managed:
+            return managed_durability(self.persistence)
+        return self.durability
+
+
+def managed_durability(persistence: str | None) -> Durability:
+    """Return the default durability of a managed server, which is also its `appendfsync` setting."""
+    return Durability.EVERYSEC if persistence == Persistence.OPTIONAL else Durability.ALWAYS
 
 
 class Spill(Resource):

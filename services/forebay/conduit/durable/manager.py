@@ -149,19 +149,20 @@ class DurableManager:
         log.info("subscription deleted", subscription=name, samples=subscription.log.samples)
         return subscription
 
-    async def stored(self, rid: int) -> None:
+    async def stored(self, rid: int, on_disk: bool) -> None:
         """Wait until Redis has the samples that were published on this node to the resource `rid`.
 
         This applies only if the resource is persistent, or has a durable subscription on this node. If Redis fails,
-        only the subscriptions that may not drop samples keep the call waiting.
+        only the subscriptions that may not drop samples keep the call waiting. With `on_disk`, it also waits for the
+        disk sync that a confirmation needs. The caller must then first wait until the subscriptions have its samples.
         """
         core = self._runtime.core
         handlers = (target.handler for target in core.declarations.own.targets(rid).own)
         subscriptions = [handler for handler in handlers if isinstance(handler, DurableSubscription)]
-        if subscriptions:
+        if subscriptions and not on_disk:
             await until_clear(lambda: core.local_obstacle(rid), Waiters())
         for subscription in subscriptions:
-            await subscription.stored()
+            await (subscription.confirmed() if on_disk else subscription.stored())
         if self.retained_writer and core.declarations.histories.is_persistent(rid):
             await self.retained_writer.written()
 

@@ -10,6 +10,7 @@ from forebay.conduit.streams.outcomes import BatchOutcome, OutcomeBuffer
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.runtime.grpc.response_size import split
+from forebay.util.cancellation import detach
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator
@@ -40,6 +41,9 @@ class PublishStream:
         self._working: asyncio.Task[None] | None = None
         self._wants_heartbeats = False
         self._is_publishing = False
+        self._requests: AsyncIterator[pb.PublishRequest]
+        self._next_request: asyncio.Future[pb.PublishRequest | None] | None = None
+        """The read of the next request, if it has begun before the current request is finished."""
         self._drained: pb.DrainPublisherResponse | None = None
         """A pending confirmation that tells the client whether its samples were delivered, or None.
 
@@ -101,10 +105,19 @@ class PublishStream:
         return parts
 
     async def _work(self, opening: pb.PublishRequest, requests: AsyncIterator[pb.PublishRequest]) -> None:
-        await self._handle(opening)
-        async for request in requests:
-            self._wants_heartbeats |= not request.samples
-            await self._handle(request)
+        self._requests = requests
+        try:
+            await self._handle(opening)
+            while (request := await (self._next_request or self._read_request())) is not None:
+                self._next_request = None
+                self._wants_heartbeats |= not request.samples
+                await self._handle(request)
+        finally:
+            if self._next_request:
+                detach(self._next_request).cancel()
+
+    async def _read_request(self) -> pb.PublishRequest | None:
+        return await anext(self._requests, None)
 
     async def _handle(self, request: pb.PublishRequest) -> None:
         position = None
@@ -114,8 +127,12 @@ class PublishStream:
                 await self._until_unsent_below(1)
             has_audience = batch.HasField("audience")
             outcome = await self._publish(batch, has_audience=has_audience)
-            self._outcomes.add(outcome)
-            self._changed.set()
+            try:
+                if has_audience and outcome.accepted and number > len(request.more):
+                    await self._until_stored_or_followed()
+            finally:
+                self._outcomes.add(outcome)
+                self._changed.set()
             if has_audience and outcome.accepted and position is None:
                 position = outcome.position
             if len(self._outcomes) >= MAX_UNSENT_OUTCOMES:
@@ -124,6 +141,22 @@ class PublishStream:
                 await self._confirm(position)  # The outcomes so far are sent during the turn.
                 await asyncio.sleep(0)
         await self._confirm(position)
+
+    async def _until_stored_or_followed(self) -> None:
+        """Wait until the node's durable subscriptions have stored the samples, or another request arrives.
+
+        A lone call thus gets its confirmation with its outcome, and concurrent calls share a write and its disk sync.
+        """
+        if not self._publisher.blocks_for_storage:
+            return
+        self._next_request = asyncio.ensure_future(self._read_request())
+        storing = asyncio.ensure_future(self._publisher.until_confirmable())
+        self._is_publishing = True
+        try:
+            await asyncio.wait([storing, self._next_request], return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            self._is_publishing = False
+            storing.cancel()
 
     async def _until_unsent_below(self, limit: int) -> None:
         while len(self._outcomes) >= limit:
@@ -138,7 +171,10 @@ class PublishStream:
             if refusal := self._publisher.check_audience(len(samples), durable=durable, skip_suspended=skip):
                 return refusal
         self._is_publishing = True
-        outcome = await self._publisher.publish(Attempt(samples) if batch.stop_at_unmatched else samples)
+        # A batch with an audience is confirmed separately, so the next batches need not wait for its storage.
+        outcome = await self._publisher.publish(
+            Attempt(samples) if batch.stop_at_unmatched else samples, awaits_storage=not has_audience
+        )
         self._is_publishing = False
         if has_audience and batch.audience.durable:
             self._publisher.handle.require_storage(outcome.position, outcome.accepted)

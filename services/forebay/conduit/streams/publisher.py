@@ -13,6 +13,7 @@ from forebay.conduit.streams.outcomes import BatchOutcome
 from forebay.protocols.conduit.audience import NO_AUDIENCE, POLL_INTERVAL, UNRELIABLE
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
+from forebay.protocols.conduit.subscribers import DurableHandler
 from forebay.protocols.conduit.transport.watches import until_clear
 
 if TYPE_CHECKING:
@@ -41,12 +42,13 @@ class Publisher:
         counters: SampleCounters,
         spill_queue: PublisherSpillQueue | None,
         discovery: Discovery,
-        stored: Callable[[int], Awaitable[None]],
+        stored: Callable[[int, bool], Awaitable[None]],
     ) -> None:
         """Create a gRPC client's publisher.
 
         `spill_queue` receives the samples that do not fit into the transmit window. `stored` is a callback that takes a
         resource ID. If the node must store that resource's samples durably, the callback waits until they are in Redis.
+        If its second argument is true, it waits until they can be confirmed, which may need a disk sync.
         """
         self.handle = handle
         self.on_loss: Callable[[], None] = lambda: None
@@ -60,18 +62,32 @@ class Publisher:
         self._stored = stored
         self._deadline = handle.settings.deadline
 
-    async def publish(self, samples: Sequence[bytes]) -> BatchOutcome:
+    async def publish(self, samples: Sequence[bytes], *, awaits_storage: bool = True) -> BatchOutcome:
         """Publish a batch of samples, and return how many were accepted or refused.
 
-        This waits while any sample is waiting for space in the transmit window. Raises `UnknownPublisherError`.
+        This waits while any sample is waiting for space in the transmit window. A publisher that blocks also waits
+        for the node's durable subscriptions, unless `awaits_storage` is false. Raises `UnknownPublisherError`.
         """
         if len(samples) > MAX_SAMPLES:
             problem = f"the batch has {len(samples)} samples, but the maximum is {MAX_SAMPLES}: send smaller batches"
             outcome = BatchOutcome(refused=len(samples), reason="TOO_MANY_SAMPLES", problem=problem)
         else:
-            outcome = await self._published(samples)
+            outcome = await self._published(samples, awaits_storage=awaits_storage)
         self._counters.add(outcome)
         return outcome
+
+    @property
+    def blocks_for_storage(self) -> bool:
+        """Whether the publisher blocks, and has a durable subscription on this node."""
+        if not self.handle.exists or self.handle.settings.congestion is not Congestion.BLOCK:
+            return False
+        targets = self._runtime.core.declarations.own.targets(self.handle.settings.rid).own
+        return any(isinstance(target.handler, DurableHandler) for target in targets)
+
+    async def until_confirmable(self) -> None:
+        """Wait until this node's subscriptions can confirm the samples so far, but at most for the deadline."""
+        with suppress(UnknownPublisherError):
+            await self._until_deadline(self._until_taken_locally())
 
     def check_audience(self, samples: int, *, durable: bool, skip_suspended: bool) -> BatchOutcome | None:
         """Return a refusal of the batch if it has no suitable subscriber now, or else None.
@@ -148,7 +164,7 @@ class Publisher:
 
     async def _until_taken_locally(self) -> None:
         await self._until_clear(self._runtime.core.local_receipt(self.handle.number))
-        await self._stored(self.handle.settings.rid)
+        await self._stored(self.handle.settings.rid, True)
 
     async def _until_clear(self, find_obstacle: Callable[[], Obstacle | None]) -> None:
         await until_clear(lambda: find_obstacle() if self.handle.exists else None, self.handle.removal)
@@ -160,7 +176,7 @@ class Publisher:
                 "the publisher was removed because its resource was refused: see the Attach events"
             )
 
-    async def _published(self, samples: Sequence[bytes]) -> BatchOutcome:
+    async def _published(self, samples: Sequence[bytes], *, awaits_storage: bool) -> BatchOutcome:
         congestion = self.handle.settings.congestion
         if samples:
             await self._discovery.wait(congestion, self._deadline)
@@ -172,8 +188,8 @@ class Publisher:
         except ConduitError as error:
             outcome = refusal(error, len(samples))
             return outcome._replace(position=self.handle.position - outcome.accepted)
-        if outcome.accepted and congestion is Congestion.BLOCK:
-            await self._until_deadline(self._stored(self.handle.settings.rid))
+        if awaits_storage and outcome.accepted and congestion is Congestion.BLOCK:
+            await self._until_deadline(self._stored(self.handle.settings.rid, False))
         return outcome
 
     async def _until_deadline(self, waiting: Awaitable[None]) -> None:

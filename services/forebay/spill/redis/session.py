@@ -10,7 +10,9 @@ from functools import partial
 from redis.exceptions import AuthenticationError, RedisError, ResponseError
 
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
+from forebay.spill.redis import scripts
 from forebay.spill.redis.address import Address, Deployment, Endpoint
+from forebay.spill.redis.background_sync import until_background_sync
 from forebay.spill.redis.connection import PipelinedConnection, Send, new_connection
 from forebay.spill.redis.replies import Reply, parse_info
 from forebay.spill.redis.scripts import Command
@@ -104,6 +106,7 @@ class RedisSession:
         )
         self._send_work = self._writer(self._work, is_synced=False)
         self._send_append = self._writer(self._append, is_synced=settings.durability == "always" and address.persistent)
+        self._send_markers = GroupCommitter(self._run_markers).run
 
     def _writer(self, connection: PipelinedConnection, *, is_synced: bool) -> Send:
         """Return the function with which to send write commands over `connection`.
@@ -175,6 +178,23 @@ class RedisSession:
         if not self._address.persistent:
             return await self._run(self._fence, commands)
         return await run_durably(self._fence, commands)
+
+    async def sync(self, marker: str) -> None:
+        """Wait until all writes that the server has answered are on its disk, whatever its `appendfsync` setting.
+
+        `marker` is a key on this server that may be overwritten. Raises `SpillUnavailableError`.
+        """
+        if await self.appendfsync() == "always":
+            return
+        (reply,) = await self._send_markers([scripts.with_text(scripts.FENCE.call([marker]))])
+        if isinstance(reply, ResponseError):
+            raise SpillUnavailableError(f"cannot confirm that the entries are on disk: {reply}")
+
+    async def _run_markers(self, commands: Sequence[Command]) -> list[Reply]:
+        replies = await run_durably(self._fence, commands)
+        if not self.waits_for_syncs:
+            await until_background_sync(self._read, WAITAOF_TIMEOUT)
+        return replies
 
     def fail(self, error: SpillUnavailableError) -> None:
         """End the session, because a connection broke or the server is no longer a master."""

@@ -32,6 +32,7 @@ class SpoolHost(Protocol):
     metrics: SpillMetrics
     losses: LossTracker
     always_durable: bool
+    syncs_confirmations: bool
     label: Callable[[str], str]
 
     async def register(self, owner: str) -> None:

@@ -55,10 +55,10 @@ async def count_waits(server):
 
 @pytest.fixture
 def start(make_node, stack, attach):
-    async def start(url, overflow=None):
+    async def start(url, overflow=None, durability="everysec"):
         node = make_node(redis=url)
         node.keys = {"url": url}
-        node.spill = {"urlFrom": {"secretRef": {"name": "keys", "key": "url"}}}
+        node.spill = {"urlFrom": {"secretRef": {"name": "keys", "key": "url"}}, "durability": durability}
         await node.start()
         stack.push_async_callback(node.close)
         client = await stack.enter_async_context(node.client())
@@ -79,6 +79,15 @@ def start(make_node, stack, attach):
 async def test_planned_failover_loses_no_confirmed_sample(stack, start, replicas, sentinels, listed, overflow):
     redis = await stack.enter_async_context(run_replicated(replicas=replicas, sentinels=sentinels))
     gateway = await start(sentinel_url(redis.sentinels[:listed]), overflow)
+    await gateway.fail_over(redis)
+    await gateway.assert_complete()
+
+
+async def test_planned_failover_loses_no_sample_whose_confirmation_checks_the_disk(stack, start):
+    redis = await stack.enter_async_context(run_replicated())
+    for server in (redis.master, *redis.replicas):
+        await server.command("CONFIG", "SET", "appendfsync", "always")
+    gateway = await start(redis.url, durability=None)
     await gateway.fail_over(redis)
     await gateway.assert_complete()
 

@@ -117,7 +117,10 @@ def test_cel_rule_has_a_field_path_reason_and_message(rule, expected):
             StaysPositive("count", "so"),
             "!(has(oldSelf.count) && oldSelf.count > 0) || (has(self.count) && self.count > 0)",
         ),
-        (DeterminedBy("hush", "side", (("left", "1"),)), 'self.side != "left" || self.hush == "1"'),
+        (
+            DeterminedBy("hush", "side", (("left", "1"),)),
+            'self.side != "left" || !(has(self.hush)) || self.hush == "1"',
+        ),
         (
             AllowedWhen("hush", "side", ("left", "right")),
             '!(has(self.hush)) || has(self.side) && self.side in ["left", "right"]',

@@ -1,5 +1,6 @@
 import pytest
 
+from forebay_operator.configuration.secrets import with_managed_url
 from forebay_operator.resources import valkey_objects
 from support.kube.operator_objects import (
     container,
@@ -8,6 +9,7 @@ from support.kube.operator_objects import (
     managed_spill,
     objects_of_valkey,
     pod_spec,
+    resource,
     settings,
 )
 
@@ -95,3 +97,18 @@ def test_valkey_network_policy_admits_only_forebay_pods_in_the_namespace():
     assert spec["ingress"] == [
         {"ports": [{"port": 6379, "protocol": "TCP"}], "from": [{"podSelector": {"matchLabels": FOREBAY_LABELS}}]}
     ]
+
+
+@pytest.mark.parametrize(("spec", "expected"), [({}, "always"), ({"persistence": "optional"}, "everysec")])
+def test_server_and_services_agree_on_the_default_durability(spec, expected):
+    assert options(objects_of_valkey(resource("Spill", "main", managed={}, **spec)))["--appendfsync"] == expected
+    body = {"metadata": {"name": "main"}, "spec": {"managed": {}, **spec}}
+    assert with_managed_url(body)["spec"]["durability"] == expected
+
+
+@pytest.mark.parametrize(
+    ("managed", "size"), [({}, "8Gi"), ({"memory": "4GiB"}, "12Gi"), ({"memory": "4GiB", "storage": "5GiB"}, "5Gi")]
+)
+def test_volume_grows_with_the_memory_unless_its_size_is_stated(managed, size):
+    (claim,) = objects_of_valkey(managed_spill(**managed))[-1]["spec"]["volumeClaimTemplates"]
+    assert claim["spec"]["resources"]["requests"]["storage"] == size
