@@ -109,7 +109,7 @@ spec:
     conduit:
       name: plant
       subscription: readings
-      create: {uri: "/plant/**", maxStoredBytes: 32MiB}
+      create: {uri: "/plant/**"}
   destination:
     store: {name: main, queue: readings}
 ---

@@ -30,7 +30,7 @@ spec:
     conduit:
       name: gateway
       subscription: ingest
-      create: {uri: /plant/**, maxStoredBytes: 32MiB}
+      create: {uri: /plant/**}
   destination:
     store: {name: plant, address: readings}
 ---

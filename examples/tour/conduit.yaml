@@ -14,7 +14,7 @@ metadata:
   name: devices
 spec:
   source:
-    conduit: {name: plant, subscription: orders, create: {uri: /orders/**, maxStoredBytes: 32MiB}}
+    conduit: {name: plant, subscription: orders, create: {uri: /orders/**}}
   destination:
     store: {name: shop}
   memory: 128MiB

@@ -41,7 +41,7 @@ async def start(stack: AsyncExitStack, disk: CloudDisk, appendfsync: str, spill:
     await node.start()
     client = await stack.enter_async_context(node.client())
     await wait_for_recovery(client)
-    await client.create_subscription("archive", "/plant", max_stored_bytes=1 << 30)
+    await client.create_subscription("archive", "/plant", remove_limits=["max_stored_bytes"])
     attachment = await stack.enter_async_context(client.attach("bench"))
     return await attachment.publisher("/plant")
 

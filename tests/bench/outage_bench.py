@@ -1,9 +1,9 @@
-"""How many messages a managed Spill of 64 MiB takes during an outage, with and without a Compaction.
+"""How many messages a managed Spill takes during an outage, with and without a Compaction.
 
     cd tests && ../.venv/bin/python -m bench.outage_bench [--only NAME] [--until-target] [--check]
 
 The services and the Compaction run as in `forebay up`, with real Spark jobs that only the threshold starts. The
-Compaction has the manual's size of 50 MB and the default gap. The outage ends when Redis first refuses a write, and all
+Compaction has the manual's size of 50 MB and the default gap. The outage ends when the backlog is full, and all
 messages must then arrive once. Only time is scaled: the Compaction's clock advances with the steady traffic, and five
 minutes of traffic arrive during each run. All runs share one Spark session, since starting it takes longer than a run.
 """
@@ -15,6 +15,7 @@ import sys
 import zlib
 from contextlib import AsyncExitStack
 from functools import partial
+from typing import ClassVar
 from unittest.mock import patch
 
 import uvloop
@@ -38,7 +39,6 @@ from forebay_spark.jobs import compact_spill
 from forebay_spark.runtime.session import spark_session
 from support.common.local_group import grpc_address, manifest, packing, run_group, spilling_service
 
-MEMORY = 64 << 20
 STEP_SECONDS = 300
 NOTICE_SECONDS = 6
 """Real time in which a service notices the result of a run."""
@@ -46,10 +46,11 @@ PEERS = 12
 
 
 class OfflineConsumer:
-    """JSON readings wait in a durable subscription whose only limit is larger than the Spill."""
+    """JSON readings wait in a durable subscription. It and its Spill have their default settings."""
 
+    managed: ClassVar[dict[str, str]] = {}
     rate = 20
-    """Messages per second. Without a Compaction, they fill the Spill in a few hours."""
+    """Messages per second. Without a Compaction, they fill the subscription in a few hours."""
     target = 8
 
     def __init__(self) -> None:
@@ -60,7 +61,7 @@ class OfflineConsumer:
         node = spilling_service("ConduitNode", "plant", "udp")
         group = await stack.enter_async_context(run_group(stack.enter_context(scratch_directory()), node, *manifests))
         self._client = await stack.enter_async_context(ConduitClient.connect(grpc_address(node)))
-        await self._client.create_subscription("archive", READINGS, max_stored_bytes=2 * MEMORY)
+        await self._client.create_subscription("archive", READINGS)
         attachment = await stack.enter_async_context(self._client.attach())
         self._publisher = await attachment.publisher(READINGS)
         return group
@@ -75,6 +76,10 @@ class OfflineConsumer:
     async def waiting(self) -> int:
         [subscription] = await self._client.subscriptions()
         return subscription.samples
+
+    async def is_full(self, _: Redis) -> bool:
+        [subscription] = await self._client.subscriptions()
+        return subscription.problem == "it is full"
 
     async def receive(self, total: int) -> None:
         received = checksum = 0
@@ -91,6 +96,8 @@ class OfflineConsumer:
 class LostUplink:
     """The references of articles wait for each of an Outfeed's peers, which are paused."""
 
+    managed: ClassVar[dict[str, str]] = {"memory": "64MiB"}
+    """An eighth of the default, because that would take over sixty million references."""
     rate = 5 * PEERS
     target = 10
 
@@ -126,12 +133,15 @@ class LostUplink:
     async def waiting(self) -> int:
         return sum(peer.backlog.entries for peer in await self._client.peers())
 
+    async def is_full(self, redis: Redis) -> bool:
+        return "errorstat_OOM" in await redis.info("errorstats")
+
 
 OUTAGES = {"readings": OfflineConsumer, "references": LostUplink}
 
 
-async def until_full(redis: Redis) -> None:
-    while "errorstat_OOM" not in await redis.info("errorstats"):  # noqa: ASYNC110 there is no event
+async def until_full(outage: OfflineConsumer | LostUplink, redis: Redis) -> None:
+    while not await outage.is_full(redis):  # noqa: ASYNC110 there is no event
         await asyncio.sleep(0.2)
 
 
@@ -156,12 +166,12 @@ async def compact_if_due(compactions: LocalCompactions) -> int:
 async def endure(outage: OfflineConsumer | LostUplink, enough: float, *manifests: dict) -> int:
     """Return the messages in Redis when it is full or has `enough`, and check their delivery."""
     async with AsyncExitStack() as stack:
-        group = await outage.start(stack, manifest("Spill", "main", managed={"memory": "64MiB"}), *manifests)
+        group = await outage.start(stack, manifest("Spill", "main", managed=outage.managed), *manifests)
         [spill], [host] = group.manifests.of(Spill), group.hosts.values()
         redis = await stack.enter_async_context(Redis.from_url(group.managed_url(spill), protocol=2))
         seconds = runs = held = 0
         compactions = LocalCompactions(group, lambda: seconds)
-        full = asyncio.ensure_future(until_full(redis))
+        full = asyncio.ensure_future(until_full(outage, redis))
         while not full.done() and held < enough:
             sending = asyncio.ensure_future(outage.send(outage.rate * STEP_SECONDS))
             compacting = asyncio.ensure_future(compact_if_due(compactions))
@@ -170,7 +180,7 @@ async def endure(outage: OfflineConsumer | LostUplink, enough: float, *manifests
             while (held := await outage.waiting()) < outage.rate * seconds and not full.done():
                 await asyncio.wait([full], timeout=0.05)
             runs += await compacting
-        end = "full" if full.done() else f"{host.state.spill_usage().percent}% full"
+        end = "full" if full.done() else f"Spill {host.state.spill_usage().percent}% full"
         full.cancel()
         print(f"  {end} with {held:,} messages, after {seconds / 3600:.1f} hours and {runs} runs", flush=True)
         async with asyncio.timeout(PATIENCE):

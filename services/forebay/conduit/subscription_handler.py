@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
 LIMITS = {"max_samples": 10_000_000, "max_bytes": 1 << 40, "max_stored_bytes": 1 << 40}
+DEFAULT_STORED_BYTES = 64 << 20
+"""It exceeds the 50 MB at which the manual's Compaction starts a run."""
 OVERFLOWS = {pb.OVERFLOW_BLOCK: Overflow.BLOCK, pb.OVERFLOW_DROP_OLDEST: Overflow.DROP_OLDEST}
 OVERFLOW_VALUES = {policy: value for value, policy in OVERFLOWS.items()}
 
@@ -41,10 +43,11 @@ class SubscriptionHandler:
         """Create a durable subscription or change its limits, and wait until its settings are stored in Redis."""
         _validate(request)
         with translate_errors("uri"):
-            state = _configured(_defaults(request), request)
+            state = SubscriptionState(max_stored_bytes=0 if request.max_bytes else DEFAULT_STORED_BYTES)
+            _configure(state, request)
             subscription = self._durable.create(request.name, request.uri, state, self._limit)
         await subscription.ready()
-        _configured(subscription.log.state, request)
+        _configure(subscription.log.state, request)
         await subscription.save()
         return pb.CreateSubscriptionResponse(subscription=_status(request.name, subscription))
 
@@ -106,27 +109,21 @@ def _validate(request: pb.CreateSubscriptionRequest) -> None:
     for field, limit in LIMITS.items():
         if getattr(request, field) > limit:
             raise invalid_field(field, f"is {getattr(request, field)}: must be at most {limit}")
+    for field in request.remove_limits:
+        if field not in LIMITS:
+            raise invalid_field("remove_limits", f"contains {field[:40]!r}: use {', '.join(LIMITS)}")
+        if value := getattr(request, field):
+            raise invalid_field(field, f"is {value}, but remove_limits contains it: omit one of the two")
     if request.overflow and request.overflow not in OVERFLOWS:
         raise invalid_field("overflow", f"is {request.overflow}: must be an Overflow value")
 
 
-def _defaults(request: pb.CreateSubscriptionRequest) -> SubscriptionState:
-    """Return the default limits for a new durable subscription.
-
-    If the request sets only `max_stored_bytes`, the default limits on samples and payload bytes are turned off.
-    """
-    if request.max_stored_bytes and not (request.max_samples or request.max_bytes):
-        return SubscriptionState(max_samples=0, max_bytes=0)
-    return SubscriptionState()
-
-
-def _configured(state: SubscriptionState, request: pb.CreateSubscriptionRequest) -> SubscriptionState:
-    """Copy the limits and the overflow policy that `request` sets into `state`, and return `state`."""
-    state.max_samples = request.max_samples or state.max_samples
-    state.max_bytes = request.max_bytes or state.max_bytes
-    state.max_stored_bytes = request.max_stored_bytes or state.max_stored_bytes
+def _configure(state: SubscriptionState, request: pb.CreateSubscriptionRequest) -> None:
+    """Apply the limits and the overflow policy that `request` sets or removes to `state`."""
+    for field in LIMITS:
+        if (value := getattr(request, field)) or field in request.remove_limits:
+            setattr(state, field, value)
     state.overflow = OVERFLOWS.get(request.overflow, state.overflow)
-    return state
 
 
 def _status(name: str, subscription: DurableSubscription) -> pb.SubscriptionStatus:

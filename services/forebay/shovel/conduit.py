@@ -67,6 +67,7 @@ async def open_subscription(spec: ConduitSource, location: Location, _: str) -> 
                 max_samples=new.max_samples or 0,
                 max_bytes=new.max_bytes or 0,
                 max_stored_bytes=new.max_stored_bytes or 0,
+                remove_limits=[field for field, value in new if value == 0],
             )
         async with client.consume(spec.subscription, prefetch=PREFETCH, timeout=0) as consumer:
             yield SubscriptionReader(client, consumer, spec.subscription)

@@ -174,6 +174,8 @@ async def test_a_durable_subscription_is_created_read_and_deleted(example):
     [listed] = (await example.conduit("subscriptions", "list", "-o", "json")).json()
     assert (listed["name"], listed["samples"], listed["max_bytes"]) == ("archive", 1, 1 << 20)
     assert 0 < listed["stored_bytes"] < listed["max_stored_bytes"] == 2 << 20
+    created = await example.conduit("subscriptions", "create", "archive", "/plant/**", "--max-bytes", "0", "-o", "json")
+    assert (created.json()["max_bytes"], created.json()["max_stored_bytes"]) == (0, 2 << 20)
     assert "its 1 sample." in (await example.conduit("subscriptions", "delete", "archive")).err
 
 

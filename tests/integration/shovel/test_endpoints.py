@@ -41,6 +41,17 @@ async def test_sample_uris_are_mapped_to_store_addresses(deployment):
     }
 
 
+async def test_manifest_raises_and_removes_the_limits_of_an_existing_subscription(deployment, target):
+    node = await deployment.node()
+    create = {"uri": "/plant/**", "maxSamples": 0, "maxStoredBytes": "1GiB"}
+    async with node.client() as client:
+        await client.create_subscription("all", "/plant/**", max_samples=5, max_bytes=5000, max_stored_bytes=9000)
+        shovel = await deployment.shovel({"conduit": FROM_SUBSCRIPTION["conduit"] | {"create": create}})
+        await shovel.until(lambda view: view.state == pb.SHOVEL_STATE_RUNNING)
+        status = await client.subscription("all")
+    assert (status.max_samples, status.max_bytes, status.max_stored_bytes) == (0, 5000, 1 << 30)
+
+
 async def test_redelivered_samples_are_deduplicated_but_a_new_subscription_is_not(deployment, target, monkeypatch):
     async def drop_ack(self, batch):
         """Lose the acknowledgement, as a crash after the confirm does."""

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:482257352098598f3e066b07a068498a4599eee8fa991fee3a909a7852c80b31
+    forebay.dev/checksum: sha256:c92d9ae50992e91bf7e41bdc607762220d6c6f207e50acf30c4a38b3d0385fef
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1388,13 +1388,14 @@ spec:
                                 not ending with ''/''; ''?'', ''*'' and ''**'' are wildcards'
                           maxSamples:
                             description: Maximum number of unacknowledged samples in the subscription. At this limit, publishers
-                              are blocked. If omitted, a new subscription gets 100,000, and an existing one keeps its limit.
+                              are blocked. 0 removes the limit. If omitted, a new subscription has none, and an existing one
+                              keeps its limit.
                             type: integer
-                            minimum: 1
+                            minimum: 0
                             maximum: 10000000
                           maxBytes:
-                            description: Maximum size of the unacknowledged samples. If omitted, a new subscription gets 32
-                              MiB, and an existing one keeps its limit.
+                            description: Maximum size of the unacknowledged samples, before compression. 0 removes the limit.
+                              If omitted, a new subscription has none, and an existing one keeps its limit.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1402,13 +1403,13 @@ spec:
                             maxLength: 40
                             pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 1000 && self <= 1099511627776 : [quantity(self.replace(''KB'',
-                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
-                              message: expected 1KB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
+                            - rule: 'type(self) == int ? self >= 0 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''0'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
+                              message: expected 0B to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                           maxStoredBytes:
                             description: Maximum memory that the subscription may use in Redis. A Compaction compresses its
-                              samples, so that more fit. If a new subscription is given only this limit, the defaults of `maxSamples`
-                              and `maxBytes` do not apply. If omitted, an existing subscription keeps its limit.
+                              samples, so that more fit. 0 removes the limit. If omitted, a new subscription without `maxBytes`
+                              gets 64 MiB, and an existing one keeps its limit.
                             anyOf:
                             - type: integer
                             - type: string
@@ -1416,9 +1417,9 @@ spec:
                             maxLength: 40
                             pattern: ^([0-9]{1,15}(?:\.[0-9]{1,6})?)([KMGT]?B|[KMGT]iB?|[kMGT])$
                             x-kubernetes-validations:
-                            - rule: 'type(self) == int ? self >= 1000 && self <= 1099511627776 : [quantity(self.replace(''KB'',
-                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''1000'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
-                              message: expected 1KB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
+                            - rule: 'type(self) == int ? self >= 0 && self <= 1099511627776 : [quantity(self.replace(''KB'',
+                                ''k'').replace(''B'', ''''))].all(size, !size.isLessThan(quantity(''0'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
+                              message: expected 0B to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                         required:
                         - uri
                       replica:

@@ -64,21 +64,21 @@ class NewSubscription(Model):
 
     uri: ResourceUri
     """URI or pattern to subscribe to. It cannot change while the subscription exists."""
-    max_samples: Annotated[int, Integer(1, 10_000_000, "samples")] | None = None
+    max_samples: Annotated[int, Integer(0, 10_000_000, "samples")] | None = None
     """Maximum number of unacknowledged samples in the subscription. At this limit, publishers are blocked.
 
-    If omitted, a new subscription gets 100,000, and an existing one keeps its limit.
+    0 removes the limit. If omitted, a new subscription has none, and an existing one keeps its limit.
     """
-    max_bytes: Annotated[int, Size("1KB", "1TiB")] | None = None
-    """Maximum size of the unacknowledged samples.
+    max_bytes: Annotated[int, Size("0B", "1TiB")] | None = None
+    """Maximum size of the unacknowledged samples, before compression.
 
-    If omitted, a new subscription gets 32 MiB, and an existing one keeps its limit.
+    0 removes the limit. If omitted, a new subscription has none, and an existing one keeps its limit.
     """
-    max_stored_bytes: Annotated[int, Size("1KB", "1TiB")] | None = None
+    max_stored_bytes: Annotated[int, Size("0B", "1TiB")] | None = None
     """Maximum memory that the subscription may use in Redis. A Compaction compresses its samples, so that more fit.
 
-    If a new subscription is given only this limit, the defaults of `maxSamples` and `maxBytes` do not apply. If
-    omitted, an existing subscription keeps its limit.
+    0 removes the limit. If omitted, a new subscription without `maxBytes` gets 64 MiB, and an existing one keeps its
+    limit.
     """
 
 

@@ -397,7 +397,7 @@ def close(
 
 
 @subscriptions.command(
-    "create", epilog="Example: `forebay conduit subscriptions create archive '/plant/**' --max-stored-bytes 32MiB`"
+    "create", epilog="Example: `forebay conduit subscriptions create archive '/plant/**'`"
 )
 def create_subscription(
     name: NameArgument,
@@ -407,9 +407,9 @@ def create_subscription(
         typer.Option(
             "--max-samples",
             metavar="NUMBER",
-            min=1,
+            min=0,
             max=10_000_000,
-            help="Maximum unacknowledged samples. Default for a new subscription: 100000.",
+            help="Maximum unacknowledged samples. 0 removes this limit.",
         ),
     ] = None,
     max_bytes: Annotated[
@@ -417,7 +417,7 @@ def create_subscription(
         typer.Option(
             "--max-bytes",
             metavar="SIZE",
-            help="Maximum size of the unacknowledged payloads. Default for a new subscription: 32MiB.",
+            help="Maximum size of the unacknowledged payloads. 0 removes this limit.",
         ),
     ] = "",
     max_stored_bytes: Annotated[
@@ -425,8 +425,8 @@ def create_subscription(
         typer.Option(
             "--max-stored-bytes",
             metavar="SIZE",
-            help="Maximum size in Redis, where a compaction makes room for more samples. If a new subscription is "
-            "given only this limit, the other two do not apply.",
+            help="Maximum size in Redis, where a compaction makes room for more samples. 0 removes this limit. "
+            "Default for a new subscription without --max-bytes: 64MiB.",
         ),
     ] = "",
     overflow: Annotated[
@@ -446,7 +446,7 @@ def create_subscription(
 
     _run(
         commands.create_subscription(
-            name, pattern, max_samples or 0, max_bytes, overflow, address, tls, output, max_stored_bytes
+            name, pattern, max_samples, max_bytes, max_stored_bytes, overflow, address, tls, output
         )
     )
 

@@ -20,21 +20,27 @@ COLUMNS = ("name", "uri", ">samples", ">bytes", ">dropped", "consumer", "problem
 async def create_subscription(
     name: str,
     pattern: str,
-    max_samples: int,
+    max_samples: int | None,
     max_bytes: str,
+    max_stored_bytes: str,
     overflow: OverflowChoice | None,
     address: str,
     tls: Path | None,
     output: Output,
-    max_stored_bytes: str = "",
 ) -> None:
     """Create or change a subscription, and print it. Raises `InputError`, `ServiceError`."""
     size = _parse_limit("--max-bytes", max_bytes)
     stored_size = _parse_limit("--max-stored-bytes", max_stored_bytes)
+    limits = {"max_samples": max_samples, "max_bytes": size, "max_stored_bytes": stored_size}
     async with durable_client(address, tls) as client:
-        policy = OVERFLOWS[overflow] if overflow else None
         status = await client.create_subscription(
-            name, pattern, max_samples=max_samples, max_bytes=size, overflow=policy, max_stored_bytes=stored_size
+            name,
+            pattern,
+            max_samples=max_samples or 0,
+            max_bytes=size or 0,
+            overflow=OVERFLOWS[overflow] if overflow else None,
+            max_stored_bytes=stored_size or 0,
+            remove_limits=[field for field, value in limits.items() if value == 0],
         )
     _print(status, output)
 
@@ -74,15 +80,15 @@ async def delete_subscription(name: str, address: str, tls: Path | None) -> None
     echo(f"Deleted subscription {name} and its {Count(samples, 'sample')}.", err=True)
 
 
-def _parse_limit(option: str, text: str) -> int:
+def _parse_limit(option: str, text: str) -> int | None:
     if not text:
-        return 0
+        return None
     try:
         size = parse_size(text)
     except ValueError as error:
         raise InputError(f"invalid {option}: {error}") from None
-    if not 0 < size <= MAX_BYTES:
-        raise InputError(f"{option} is {text}: must be between 1B and 1TiB")
+    if size > MAX_BYTES:
+        raise InputError(f"{option} is {text}: must be at most 1TiB")
     return size
 
 

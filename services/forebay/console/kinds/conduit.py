@@ -66,7 +66,7 @@ def subscription_item(node: Ref, status: pb.SubscriptionStatus) -> Item:
     if status.problem:
         health = Health.WARNING
         state = "blocked"
-        if not (status.max_samples or status.max_stored_bytes):
+        if not status.overflow:
             values = {}  # While it is loading, its counters are unset.
     return Item(node.part(SUBSCRIPTION.name, status.name), health, state, values, status, label=status.name)
 

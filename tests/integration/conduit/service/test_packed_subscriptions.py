@@ -6,6 +6,7 @@ import pytest
 
 from forebay.api.spill_threshold import SpillWatch
 from forebay.runtime.config.servicer import reported_spill_usage
+from forebay.runtime.errors import InvalidArgumentError
 from support.common.eventually import eventually
 from support.conduit.readings import consume, pack_node, readings
 
@@ -25,16 +26,55 @@ async def client(press, stack):
     return await stack.enter_async_context(press.client())
 
 
-async def test_the_limit_in_redis_replaces_the_defaults_only_if_it_is_given_alone_at_creation(client):
-    async def limits(name, **given):
+@pytest.fixture
+def limits(client):
+    async def create(name, **given):
         status = await client.create_subscription(name, URI, **given)
         return status.max_samples, status.max_bytes, status.max_stored_bytes
 
-    assert await limits("alone", max_stored_bytes=5000) == await limits("alone") == (0, 0, 5000)
-    assert await limits("alone", max_samples=7) == (7, 0, 5000)
-    assert await limits("both", max_samples=7, max_stored_bytes=5000) == (7, 32 << 20, 5000)
-    assert await limits("later") == (100_000, 32 << 20, 0)
-    assert await limits("later", max_stored_bytes=5000) == (100_000, 32 << 20, 5000)
+    return create
+
+
+async def test_new_subscription_without_a_limit_in_bytes_gets_one_in_redis(limits):
+    assert await limits("plain") == (0, 0, 64 << 20)
+    assert await limits("counted", max_samples=7) == (7, 0, 64 << 20)
+    assert await limits("payloads", max_bytes=1 << 30) == await limits("payloads") == (0, 1 << 30, 0)
+    assert await limits("stored", max_stored_bytes=5000) == await limits("stored") == (0, 0, 5000)
+    assert await limits("stored", max_samples=7) == (7, 0, 5000)
+
+
+async def test_removing_a_limit_unblocks_the_publisher(press, client, attach, limits):
+    await limits("archive", max_samples=2, max_bytes=1000)
+    publisher = await (await attach(press)).publisher(URI, deadline=0)
+    delivering = asyncio.create_task(publisher.deliver(readings(100), durable=True))
+    await eventually(lambda: press.service.node.durable.get("archive").full)
+    assert await limits("archive", remove_limits=["max_samples"]) == (0, 1000, 0)
+    assert await limits("archive", remove_limits=["max_bytes"], max_stored_bytes=1 << 20) == (0, 0, 1 << 20)
+    await delivering
+    assert (await client.subscription("archive")).samples == 100
+    assert await limits("archive", remove_limits=["max_stored_bytes"]) == await limits("archive") == (0, 0, 0)
+
+
+@pytest.mark.parametrize(
+    ("given", "message"),
+    [
+        ({"remove_limits": ["samples"]}, "remove_limits contains 'samples': use max_samples, max_bytes, max_stored"),
+        ({"remove_limits": ["max_bytes"], "max_bytes": 5}, "max_bytes is 5, but remove_limits contains it"),
+    ],
+)
+async def test_unclear_removal_is_refused(client, limits, given, message):
+    with pytest.raises(InvalidArgumentError, match=message):
+        await limits("archive", **given)
+    assert not await client.subscriptions()
+
+
+@pytest.mark.slow
+async def test_default_subscription_is_not_limited_by_count(press, client, attach):
+    await client.create_subscription("archive", URI)
+    publisher = await (await attach(press)).publisher(URI)
+    for _ in range(11):
+        await publisher.deliver([b"reading"] * 10_000, durable=True)
+    assert (await client.subscription("archive")).samples == 110_000
 
 
 @pytest.mark.slow

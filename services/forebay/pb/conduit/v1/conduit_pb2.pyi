@@ -743,20 +743,22 @@ class SubscriptionStatus(_message.Message):
     def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., incarnation: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ..., samples: _Optional[int] = ..., payload_bytes: _Optional[int] = ..., acknowledged: _Optional[int] = ..., dropped: _Optional[int] = ..., consumed: _Optional[bool] = ..., problem: _Optional[str] = ..., stored: _Optional[int] = ..., max_stored_bytes: _Optional[int] = ..., stored_bytes: _Optional[int] = ...) -> None: ...
 
 class CreateSubscriptionRequest(_message.Message):
-    __slots__ = ("name", "uri", "max_samples", "max_bytes", "overflow", "max_stored_bytes")
+    __slots__ = ("name", "uri", "max_samples", "max_bytes", "overflow", "max_stored_bytes", "remove_limits")
     NAME_FIELD_NUMBER: _ClassVar[int]
     URI_FIELD_NUMBER: _ClassVar[int]
     MAX_SAMPLES_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     OVERFLOW_FIELD_NUMBER: _ClassVar[int]
     MAX_STORED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_LIMITS_FIELD_NUMBER: _ClassVar[int]
     name: str
     uri: str
     max_samples: int
     max_bytes: int
     overflow: Overflow
     max_stored_bytes: int
-    def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ..., max_stored_bytes: _Optional[int] = ...) -> None: ...
+    remove_limits: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ..., max_stored_bytes: _Optional[int] = ..., remove_limits: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CreateSubscriptionResponse(_message.Message):
     __slots__ = ("subscription",)
