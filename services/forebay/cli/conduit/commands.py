@@ -396,9 +396,7 @@ def close(
     _run(close_session(peer, reason, address, tls))
 
 
-@subscriptions.command(
-    "create", epilog="Example: `forebay conduit subscriptions create archive '/plant/**'`"
-)
+@subscriptions.command("create", epilog="Example: `forebay conduit subscriptions create archive '/plant/**'`")
 def create_subscription(
     name: NameArgument,
     pattern: PatternArgument,

@@ -110,7 +110,7 @@ class Publisher:
         Counting starts at `position`, an index among all samples of the publisher. The result is 0 if any peer has yet
         to report what happened to them.
         """
-        if not self.handle.exists or (self._spill_queue and self._spill_queue.busy):
+        if self._spill_queue and self._spill_queue.busy:
             return 0
         self._runtime.core.deliver_locally(time.monotonic())
         try:

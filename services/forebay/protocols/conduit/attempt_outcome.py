@@ -99,7 +99,6 @@ def _untaken(publisher: Publisher, owed: Sequence[tuple[Peer, Origin, Range]]) -
     for peer, origin, _ in owed:
         silent[origin].add(peer.index)
     for origin, (first, stop) in {(origin, positions) for _, origin, positions in owed}:
-        if tally := origin.tally:
-            untaken = tally.untaken(first, stop, silent[origin])
-            unstored = publisher.durable.overlap(tally.unstored(first, stop, silent[origin]))
-            yield from (start for start, _ in untaken + unstored)
+        untaken = origin.tally.untaken(first, stop, silent[origin])
+        unstored = publisher.durable.overlap(origin.tally.unstored(first, stop, silent[origin]))
+        yield from (start for start, _ in untaken + unstored)

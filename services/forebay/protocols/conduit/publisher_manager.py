@@ -212,7 +212,7 @@ class PublisherManager:
             raise WindowFullError(conduit, 0, len(samples))
         if writers := self._transmission.reaching(conduit, targets.peers):
             destinations = (len(targets.peers) if conduit >= 0 else 1) + bool(targets.own)
-            tally = None if targets.buffered else DiscardTally(destinations)
+            tally = DiscardTally(destinations + bool(targets.buffered))
             fan_out = FanOut(conduit, writers, Origin(None, uri, targets.peers, tally))
             write = fan_out.write(MESSAGE_ENCODER, messages, now, reliable=reliable)
             if reliable and targets.own:

@@ -186,10 +186,9 @@ class Receipt:
 
         Return None if they already are.
         """
-        positions = self._locate()
-        if positions is None:
-            return self._waiting.obstacle() if self._waiting else None
-        for conduit, end in positions:
+        if self._waiting and self._waiting.pending:
+            return self._waiting.obstacle()
+        for conduit, end in self._locate():
             if conduit.window.base < end and conduit.members:
                 return Obstacle(conduit.waiters, end)
         return next(filter(None, (barrier.obstacle() for barrier in self._former())), None)
@@ -199,10 +198,9 @@ class Receipt:
 
         Return None if they already have. Peers that are temporarily unreachable (suspended) are ignored.
         """
-        positions = self._locate()
-        if positions is None:
-            return self._waiting.obstacle() if self._waiting else None
-        for conduit, end in positions:
+        if self._waiting and self._waiting.pending:
+            return self._waiting.obstacle()
+        for conduit, end in self._locate():
             if obstacle := conduit.connected_obstacle(end):
                 return obstacle
         return next(filter(None, (barrier.connected_obstacle() for barrier in self._former())), None)
@@ -214,16 +212,16 @@ class Receipt:
     @property
     def lost(self) -> bool:
         """Whether a subscriber closed, or lost its session, before it had acknowledged the samples."""
-        forfeited = ((span, end) for conduit, end in self._locate() or () for span in conduit.origins.forfeited)
+        forfeited = ((span, end) for conduit, end in self._locate() for span in conduit.origins.forfeited)
         return self._lost_waiting or any(
             peer in self._peers and first < end <= stop for (peer, first, stop), end in forfeited
         )
 
-    def _locate(self) -> list[tuple[TransmitConduit, int]] | None:
+    def _locate(self) -> list[tuple[TransmitConduit, int]]:
         """Find where the tracked samples end on each outgoing channel.
 
-        Return pairs of a channel and the sequence number after the last such sample. Return None while some of the
-        samples are still waiting to enter a transmit window.
+        Return pairs of a channel and the sequence number after the last such sample. There are none while some of
+        the samples are still waiting to enter a transmit window.
         """
         if self._positions is None:
             self._lost_waiting = self._publisher.lost > self._lost_before
@@ -233,4 +231,4 @@ class Receipt:
                 self._positions = (
                     [(writer.conduit, writer.conduit.end) for writer in fan_out.writers] if fan_out else []
                 )
-        return self._positions
+        return self._positions or []

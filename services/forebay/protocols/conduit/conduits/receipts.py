@@ -51,8 +51,8 @@ class Origin(NamedTuple):
     uri: str
     peers: tuple[int, ...]
     """The subscribing peers, as their indexes in the peer table."""
-    tally: DiscardTally | None = None
-    """Collects the receiving nodes' reports of which samples they discarded. It is None if that is not tracked."""
+    tally: DiscardTally
+    """Collects the receiving nodes' reports of which samples they discarded."""
 
     def has_unmatched(self, first: int, stop: int) -> bool:
         """Return whether any sample in a range of the publisher's sample indexes reached no subscriber."""
@@ -63,9 +63,8 @@ class Origin(NamedTuple):
 
         The samples are counted as if those peers had reported them as discarded.
         """
-        if self.tally:
-            for peer in set(peers).intersection(self.peers):
-                self.tally.add(peer, first, stop)
+        for peer in set(peers).intersection(self.peers):
+            self.tally.add(peer, first, stop)
 
 
 @dataclass(slots=True)
@@ -112,8 +111,8 @@ class OriginLog:
 
     def discard(self, peer: int, first: int, stop: int) -> None:
         """Record that a peer, or this node (`LOCAL`), had no subscriber for a range of sequence numbers."""
-        for _, tally, positions in self._tallied(peer, first, stop):
-            tally.add(peer, *positions)
+        for origin, positions in self._sent(peer, first, stop):
+            origin.tally.add(peer, *positions)
 
     def give_up(self, peer: int, first: int, stop: int) -> Counter[Origin]:
         """Record that a peer that is shutting down has abandoned a range of sequence numbers.
@@ -122,31 +121,29 @@ class OriginLog:
         them.
         """
         lost: Counter[Origin] = Counter()
-        for origin, tally, positions in self._tallied(peer, first, stop):
-            if count := tally.give_up(peer, *positions):
+        for origin, positions in self._sent(peer, first, stop):
+            if count := origin.tally.give_up(peer, *positions):
                 lost[origin] += count
         if lost:
             self._note_forfeit(peer, first)
         return lost
 
-    def _tallied(self, peer: int, first: int, stop: int) -> Iterator[tuple[Origin, DiscardTally, Range]]:
+    def _sent(self, peer: int, first: int, stop: int) -> Iterator[tuple[Origin, Range]]:
         """Find out which publishers wrote the samples that a peer was sent under some sequence numbers.
 
-        For each group of consecutive samples between `first` and `stop`, yield its `Origin`, that origin's
-        `DiscardTally`, and the range of the samples in the publisher's own numbering. Origins that do not track
-        discards are skipped.
+        For each group of consecutive samples between `first` and `stop`, yield its `Origin`, and the range of the
+        samples in the publisher's own numbering.
         """
         for run in self._runs:
             if run.first >= stop:
                 break
-            tally = run.origin.tally
-            if run.stop <= first or tally is None or not (peer == LOCAL or peer in run.origin.peers):
+            if run.stop <= first or not (peer == LOCAL or peer in run.origin.peers):
                 continue
             if not run.fragmented:
                 offset = run.position - run.first
-                yield run.origin, tally, (offset + max(first, run.first), offset + min(stop, run.stop))
+                yield run.origin, (offset + max(first, run.first), offset + min(stop, run.stop))
             elif run.stop <= stop:
-                yield run.origin, tally, (run.position, run.position + 1)
+                yield run.origin, (run.position, run.position + 1)
 
     def unacknowledged(self, peer: int, acked: int, publisher: Publisher) -> Iterator[tuple[Origin, Range]]:
         """Yield the ranges of a publisher's samples that a peer has not acknowledged, each with its `Origin`.

@@ -4,6 +4,7 @@ from threading import RLock
 import pytest
 
 from forebay.protocols.conduit.conduits import fan_out
+from forebay.protocols.conduit.conduits.discards import DiscardTally
 from forebay.protocols.conduit.conduits.fan_out import FanOut
 from forebay.protocols.conduit.conduits.item_encoder import SampleEncoder
 from forebay.protocols.conduit.conduits.publisher import Congestion, Publisher, PublisherSettings
@@ -41,13 +42,13 @@ def acknowledge(writer, number, now=1.0):
 
 
 def publish(writer, source, payloads, now, spill):
-    write = FanOut(0, [writer], Origin(source, "", (PEER,))).publish(source, payloads, now, spill)
+    write = FanOut(0, [writer], Origin(source, "", (PEER,), DiscardTally(1))).publish(source, payloads, now, spill)
     writer.conduit.take(now)
     return write
 
 
 def unspill(writer, source, payloads, now):
-    return FanOut(0, [writer], Origin(source, "", (PEER,))).unspill(source, payloads, now)
+    return FanOut(0, [writer], Origin(source, "", (PEER,), DiscardTally(1))).unspill(source, payloads, now)
 
 
 def test_blocked_samples_are_sent_as_the_window_opens(writer):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from forebay.protocols.conduit.conduits.discards import DiscardTally
 from forebay.protocols.conduit.conduits.publisher import Publisher, PublisherSettings
 from forebay.protocols.conduit.conduits.receipts import Origin, OriginLog
 
@@ -12,7 +13,7 @@ PEER = 3
 @pytest.mark.parametrize("acked", [13, 14])
 def test_run_is_owed_until_its_last_number_is_acknowledged(acked, fragmented):
     publisher = Publisher(0, PublisherSettings(7))
-    origin, log = Origin(publisher, "/a", (PEER,)), OriginLog()
+    origin, log = Origin(publisher, "/a", (PEER,), DiscardTally(1)), OriginLog()
     log.add(origin, 10, 14, 100, fragmented=fragmented)
     last = (100, 101) if fragmented else (103, 104)
     is_owed = acked < 14
