@@ -12,11 +12,16 @@ from forebay.runtime.errors import UnavailableError
 from support.common.fake_clock import settle
 
 
+async def no_requests():
+    for request in ():
+        yield request
+
+
 def start(batches, *, may_overflow):
     publisher = Mock(handle=Mock(lost=0, may_overflow=may_overflow), publish=AsyncMock(return_value=BatchOutcome(1)))
     stream = PublishStream(publisher)
     request = pb.PublishRequest(samples=[b"17"], more=[pb.PublishRequest(samples=[b"17"])] * (batches - 1))
-    return stream, stream.run(request, AsyncMock()), publisher.publish
+    return stream, stream.run(request, no_requests()), publisher.publish
 
 
 def answered(response):
@@ -56,6 +61,7 @@ def publisher_with_audience():
     outcomes = (BatchOutcome(1, position=position) for position in itertools.count(5))
     publisher = Mock(handle=Mock(lost=0, discarded=0, may_overflow=False), publish=AsyncMock(side_effect=outcomes))
     publisher.check_audience.return_value = None
+    publisher.blocks_for_storage = False
     publisher.taken_now = AsyncMock(side_effect=lambda position: 5 + publisher.publish.await_count - position)
     return publisher
 
@@ -63,13 +69,13 @@ def publisher_with_audience():
 @pytest.mark.parametrize("durable", [False, True])
 async def test_only_a_durable_batch_must_be_stored_before_it_counts_as_taken(durable):
     publisher = publisher_with_audience()
-    async for _ in PublishStream(publisher).run(deliver_request(2, durable=durable), AsyncMock()):
+    async for _ in PublishStream(publisher).run(deliver_request(2, durable=durable), no_requests()):
         pass
     assert publisher.handle.require_storage.call_args_list == ([call(5, 1), call(6, 1)] if durable else [])
 
 
 async def test_each_response_to_a_long_request_has_the_confirmation_of_its_batches():
-    responses = PublishStream(publisher_with_audience()).run(deliver_request(BATCHES_PER_TURN + 1), AsyncMock())
+    responses = PublishStream(publisher_with_audience()).run(deliver_request(BATCHES_PER_TURN + 1), no_requests())
     assert [response.drained.taken async for response in responses] == [BATCHES_PER_TURN, BATCHES_PER_TURN + 1]
 
 
