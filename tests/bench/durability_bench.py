@@ -75,7 +75,9 @@ async def main() -> None:
                     if name == "always":
                         calls_per_sync.append(rates[name][-1] * SECONDS / (disk.syncs - syncs))
             figures = ", ".join(f"{name} {median(each):,.1f}" for name, each in rates.items())
-            print(f"{case}: calls per second: {figures}; always: {median(calls_per_sync):.1f} for each sync", flush=True)
+            print(
+                f"{case}: calls per second: {figures}; always: {median(calls_per_sync):.1f} for each sync", flush=True
+            )
 
 
 if __name__ == "__main__":

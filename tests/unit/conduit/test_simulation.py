@@ -2,19 +2,11 @@
 
 import pytest
 
-from forebay.client.conduitservice import drain_calls
 from support.conduit.simulation import planted_faults
+from support.conduit.simulation.branches import counted_branches
+from support.conduit.simulation.scenarios import SCENARIOS
 from support.conduit.simulation.world import simulate
 
-FAILED_SEEDS = {
-    15: "an oversized call failed all later ones",
-    20: "several resends counted as one attempt",
-    25: "a refused sample was confirmed as stored",
-    82: "each caller's timeout cancelled a shared confirmation",
-    1415: "a publisher whose attachment ended during its declaration waited forever",
-    3169: "the same, after two resets",
-}
-"""The seeds that have found a fault. Add one when you fix its fault."""
 SEEDS = 500
 SEEDS_PER_TEST = 50
 PLANTED_FAULTS = {
@@ -38,15 +30,16 @@ def check(seed):
     assert result.confirmed_calls
 
 
-@pytest.mark.parametrize("seed", [0, 1, 7, 23, 39, 56, *FAILED_SEEDS])
-def test_selected_seeds_keep_the_promises_of_deliver(seed):
+@pytest.mark.parametrize("seed", range(len(SCENARIOS)))
+def test_each_scenario_keeps_the_promises_of_deliver(seed):
     check(seed)
 
 
-@pytest.mark.parametrize("seed", [25, 39, 82])
-def test_shared_confirmations_keep_the_promises_of_deliver(seed, monkeypatch):
-    monkeypatch.setattr(drain_calls, "MAX_SEPARATE_CALLS", 0)  # Few seeds have that many concurrent calls.
-    check(seed)
+def test_counting_the_branches_leaves_a_run_unchanged():
+    with counted_branches() as branches:
+        counted = simulate(0)
+    assert counted == simulate(0)
+    assert 0 == min(branches.values()) < max(branches.values())
 
 
 @pytest.mark.slow

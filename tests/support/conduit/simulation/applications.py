@@ -1,30 +1,39 @@
 """The programs of devices, gRPC clients and Shovels."""
 
 import asyncio
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from inspect import isawaitable
 from math import inf
 
 from forebay.api.v1alpha1.shovel import ConduitDestination
-from forebay.client.conduit import ConduitNodeSettings, Congestion, ExpiredError, Node
+from forebay.client.conduit import ConduitNodeSettings, Congestion, ExpiredError, Node, NodeClosedError
 from forebay.client.conduitservice import ConduitClient
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Message
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.errors import UnknownPublisherError
 from forebay.runtime.errors import NotFoundError, ResourceExhaustedError, UnavailableError
 from forebay.shovel.conduit import open_uri
 from forebay.shovel.endpoints import Envelope, Location, Stream
 from forebay.shovel.progress import EndpointHealth
 from forebay.shovel.sender import Sender
-from support.conduit.simulation.conduit_node import ALL_URIS, PORT, endpoint_of, key_of
+from support.conduit.simulation.conduit_node import PORT, endpoint_of, key_of
 from support.conduit.simulation.grpc_channel import REQUEST_LIMIT
-from support.conduit.simulation.plan import FaultKind
+from support.conduit.simulation.model import GROUP, FaultKind
 
 ADDRESS = "node:7449"
 """The fake channel leads to the node that the plan has chosen."""
 RETRY_SECONDS = 0.25
 """Pause before a program attaches or subscribes again."""
+BURST_CALLS = 50, 90
+"""The range of the number of calls in a burst. From 33 waiting calls on, a gRPC publisher shares confirmations."""
+CHURN_SECONDS = 0.005, 0.05, 0.3
+"""The times for which a subscription stays open, or closed, during `FaultKind.CHURN`."""
+LIMITED_SAMPLE = 2000
+NOISE_SAMPLE = b"0"
+"""The ledger's own samples begin at 1."""
 DISCONNECTED = UnavailableError, NotFoundError
 """The errors of a first attachment or declaration, which the gRPC client does not repeat."""
 
@@ -34,6 +43,7 @@ async def run_device(world, process):
     conduit = ConduitSettings(window_samples=plan.window_samples) if plan.window_samples else ConduitSettings()
     settings = ConduitNodeSettings(
         listen=f"udp/{machine.host}:{PORT if machine.keeps_identity else 0}",
+        group=f"udp/{GROUP[0]}:{GROUP[1]}" if machine.is_in_group else None,
         peers=tuple(map(endpoint_of, plan.nodes)),
         peer_id=machine.name.encode() if machine.keeps_identity else b"",
         keys={1: key_of(machine)} if plan.has_device_keys else {},
@@ -41,15 +51,59 @@ async def run_device(world, process):
         queue_samples=machine.subscriber.queue_samples if machine.subscriber else 1,
         resume_period=plan.resume_period,
     )
+    if FaultKind.LIMITED in world.faults[machine]:
+        settings = replace(settings, largest_sample=LIMITED_SAMPLE)
     async with Node(settings) as node:
         jobs = []
-        if machine.subscriber:
-            jobs.append(_subscribe(world, process, partial(node.subscribe, ALL_URIS)))
-        if load := machine.load:
-            congestion = Congestion(load.congestion)
-            publisher = node.publisher(machine.uri, congestion=congestion, deadline=load.deadline or inf)
-            jobs.append(_generate_load(world, process, partial(_deliver, world, publisher)))
+        if subscriber := machine.subscriber:
+            callback = partial(_handle, world, machine) if subscriber.has_callback else None
+            jobs.append(_subscribe(world, process, partial(node.subscribe, subscriber.pattern, callback)))
+        if machine.load:
+            publisher = _DevicePublisher(world, process, node)
+            # These calls outlast the node, so that it closes under them.
+            process.spawn(_generate_load(world, process, publisher.deliver))
+            jobs.append(publisher.keep_reopening())
+            if machine.load.has_noise:
+                neighbor = node.publisher(machine.noise_uri)
+                jobs += [_make_noise(world, publisher.write), _make_noise(world, neighbor.write)]
         await _run_until_stopped(process, jobs)
+
+
+class _DevicePublisher:
+    """The current publisher of a device. A call may fail only if its publisher or node is closed."""
+
+    def __init__(self, world, process, node):
+        self._world = world
+        self._process = process
+        load = process.machine.load
+        options = {"congestion": Congestion(load.congestion), "deadline": load.deadline or inf}
+        self._open = partial(node.publisher, process.machine.uri, switching=load.switching, **options)
+        self._publisher = self._open()
+
+    async def deliver(self, call):
+        with self._current() as publisher:
+            await _deliver(self._world, publisher, call)
+
+    async def write(self, samples):
+        with self._current() as publisher:
+            await publisher.write(samples)
+
+    async def keep_reopening(self):
+        faults = self._world.faults[self._process.machine]
+        while True:
+            await self._world.until(lambda: FaultKind.CLOSED in faults)
+            self._publisher.close()
+            self._publisher = self._open()
+            await self._world.until(lambda: FaultKind.CLOSED not in faults)
+
+    @contextmanager
+    def _current(self):
+        publisher = self._publisher
+        try:
+            yield publisher
+        except (UnknownPublisherError, NodeClosedError):
+            if publisher is self._publisher and not self._process.stopping.is_set():
+                raise
 
 
 async def run_client(world, process):
@@ -64,18 +118,28 @@ async def _client_jobs(world, process, attachment):
     machine = process.machine
     if subscriber := machine.subscriber:
         slow = pb.Slow.Value(f"SLOW_{subscriber.slow.upper()}")
-        subscribe = partial(attachment.subscribe, ALL_URIS, slow=slow, queued_samples=subscriber.queue_samples)
+        subscribe = partial(
+            attachment.subscribe, subscriber.pattern, slow=slow, queued_samples=subscriber.queue_samples
+        )
         return [_subscribe(world, process, subscribe)]
     load = machine.load
     congestion = pb.Congestion.Value(f"CONGESTION_{load.congestion.upper()}")
-    publisher = await attachment.publisher(machine.uri, congestion=congestion, deadline=load.deadline, merge=load.merge)
-    return [_generate_load(world, process, partial(_deliver, world, publisher)), _oversize(world, machine, publisher)]
+    publisher = await attachment.publisher(
+        machine.uri, congestion=congestion, deadline=load.deadline, switching=load.switching, merge=load.merge
+    )
+    noisy = [publisher, await attachment.publisher(machine.noise_uri)] if load.has_noise else []
+    return [
+        _generate_load(world, process, partial(_deliver, world, publisher)),
+        _oversize(world, machine, publisher),
+        *(_make_noise(world, each.publish) for each in noisy),
+    ]
 
 
 async def run_shovel(world, process):
     machine = process.machine
     load = machine.load
-    spec = ConduitDestination(name="node", uri=machine.uri, durable=load.durable, skipSuspended=load.skip_suspended)
+    [durable], [skip_suspended] = load.durable, load.skip_suspended
+    spec = ConduitDestination(name="node", uri=machine.uri, durable=durable, skipSuspended=skip_suspended)
     open_destination = partial(open_uri, spec, Location(ADDRESS, None), machine.name)
     sender = Sender(open_destination, EndpointHealth("destination", world.loop), world.loop, max_hops=1)
 
@@ -105,33 +169,78 @@ async def _run_until_stopped(process, jobs):
 
 async def _generate_load(world, process, deliver):
     machine = process.machine
-    async with asyncio.TaskGroup() as calls:
+    running = {}
+    async with asyncio.TaskGroup() as tasks:
+
+        def start_call():
+            call = world.ledger.begin(machine)
+            task = tasks.create_task(deliver(call))
+            running[task] = call
+            task.add_done_callback(lambda _: running.pop(task).end())
+            return task
+
+        tasks.create_task(_make_bursts(world, machine, start_call))
+        tasks.create_task(_cancel_calls(world, machine, running))
         while True:
-            call = calls.create_task(deliver(world.ledger.begin(machine)))
+            task = start_call()
             if world.is_healed and world.plan.has_bottleneck:
-                await call
+                await asyncio.wait([task])
             await asyncio.sleep(world.loop.random.uniform(0.5, 1.5) / machine.load.calls_per_second)
+
+
+async def _cancel_calls(world, machine, tasks):
+    faults = world.faults[machine]
+    while True:
+        await world.until(lambda: FaultKind.CANCELLED in faults)
+        for task in tasks:
+            task.cancel()
+        await world.until(lambda: FaultKind.CANCELLED not in faults)
+
+
+async def _make_bursts(world, machine, start_call):
+    faults, random = world.faults[machine], world.loop.random
+    while True:
+        await world.until(lambda: FaultKind.BURST in faults)
+        calls = random.randint(*BURST_CALLS)
+        pause = faults[FaultKind.BURST].seconds / calls
+        for _ in range(calls):
+            start_call()
+            if random.random() < 0.7:
+                await asyncio.sleep(random.expovariate(0.7 / pause))
+        await world.until(lambda: FaultKind.BURST not in faults)
+
+
+async def _make_noise(world, publish):
+    while not world.is_healed:
+        with suppress(ExpiredError):
+            await publish([NOISE_SAMPLE] * world.loop.random.randint(1, 3))
+        await asyncio.sleep(world.loop.random.expovariate(5))
 
 
 async def _deliver(world, publisher, call):
     plan, load = world.plan, call.publisher.load
-    is_limited_by_rate = world.is_healed and plan.has_bottleneck
-    timeout = None if is_limited_by_rate else load.timeout_factor * plan.call_seconds(call.publisher)
+    factor = world.loop.random.choice(load.timeout_factors)
+    if world.is_healed:
+        factor = inf if plan.has_bottleneck else max(factor, 1.2)
     try:
-        async with asyncio.timeout(timeout):
-            attempts = await publisher.deliver(call.samples, durable=load.durable, skip_suspended=load.skip_suspended)
+        async with asyncio.timeout(None if factor == inf else factor * plan.call_seconds(call.publisher)):
+            attempts = await publisher.deliver(call.samples, durable=call.durable, skip_suspended=call.skip_suspended)
     except (TimeoutError, ExpiredError):
-        call.has_succeeded = False
         return
+    except ValueError:
+        if plan.has_fault(FaultKind.LIMITED) and max(map(len, call.samples)) > LIMITED_SAMPLE:
+            return
+        raise
     call.has_succeeded = True
     # A ConduitNode sends spilled samples again after its own restart or a lost session, which no call counts.
     is_replayed = load.congestion == "spill" and call.publisher.node
     call.max_copies = attempts * (1 + len(plan.faults)) if is_replayed else attempts
     world.ledger.check_confirmed(call, call.samples)
+    world.ledger.check_awaited(call, plan.steady_subscribers(call))
 
 
 async def _oversize(world, machine, publisher):
-    if any(fault.kind is FaultKind.OVERSIZED for fault in world.plan.faults):
+    if world.plan.has_fault(FaultKind.OVERSIZED):
         await world.until(lambda: FaultKind.OVERSIZED in world.faults[machine])
         with suppress(ResourceExhaustedError):
             await publisher.publish([bytes(REQUEST_LIMIT)])
@@ -139,23 +248,38 @@ async def _oversize(world, machine, publisher):
 
 
 async def _subscribe(world, process, subscribe):
-    faults = world.faults[process.machine]
+    faults, choose = world.faults[process.machine], world.loop.random.choice
+
+    async def until_closing():
+        await world.until(lambda: FaultKind.UNSUBSCRIBED in faults or FaultKind.CHURN in faults)
+        if FaultKind.CHURN in faults:
+            await asyncio.sleep(choose(CHURN_SECONDS))
+
     while True:
         await world.until(lambda: FaultKind.UNSUBSCRIBED not in faults)
         with suppress(*DISCONNECTED):
             subscription = await _result_of(subscribe())
             reading = process.spawn(_read(world, process.machine, subscription))
-            unsubscribing = process.spawn(world.until(lambda: FaultKind.UNSUBSCRIBED in faults))
-            await asyncio.wait([reading, unsubscribing], return_when=asyncio.FIRST_COMPLETED)
-            unsubscribing.cancel()
+            closing = process.spawn(until_closing())
+            await asyncio.wait([reading, closing], return_when=asyncio.FIRST_COMPLETED)
+            closing.cancel()
+            if process.machine.subscriber.has_callback:
+                reading.cancel()
             await _result_of(subscription.close())
-        await asyncio.sleep(RETRY_SECONDS)
+        await asyncio.sleep(choose(CHURN_SECONDS) if FaultKind.CHURN in faults else RETRY_SECONDS)
 
 
 async def _read(world, machine, subscription):
+    if machine.subscriber.has_callback:
+        await world.loop.create_future()
     with suppress(ResourceExhaustedError):  # Its queue has overflowed.
-        async for _ in subscription:
-            await world.until(lambda: FaultKind.UNREAD not in world.faults[machine])
+        async for delivery in subscription:
+            await _handle(world, machine, delivery)
+
+
+async def _handle(world, machine, _delivery):
+    await asyncio.sleep(machine.subscriber.read_seconds)
+    await world.until(lambda: FaultKind.UNREAD not in world.faults[machine])
 
 
 async def _result_of(result):

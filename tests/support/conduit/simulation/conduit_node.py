@@ -13,11 +13,10 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.device import Device, Right
 from forebay.runtime import ServiceError, Supervisor
 from forebay.spill import SpillError
-from support.conduit.simulation.plan import FaultKind
+from support.conduit.simulation.model import ALL_URIS, GROUP, VALUES, FaultKind
 from support.conduit.simulation.redis import FakeSpill
 
 PORT = 7448
-ALL_URIS = "/plant/**"
 SHARED_KEY = b"the key that the nodes share"
 
 
@@ -48,7 +47,7 @@ async def run_node(world, process):
     admit_devices(world, process)
     node.spill_to(spill, "0", recovered)
     if machine.has_archive:
-        process.spawn(_create_archive(node))
+        process.spawn(_keep_archive(world, machine, node))
     await process.stopping.wait()
     process.servicer = process.node = None
     node.withdraw_subscribers()
@@ -74,6 +73,8 @@ def admit_devices(world, process):
 def _spec(plan, machine):
     earlier_nodes = plan.nodes[: plan.nodes.index(machine)]
     spec = {"peers": list(map(endpoint_of, earlier_nodes)), "resumePeriod": f"{plan.resume_period}s"}
+    if machine.is_in_group:
+        spec["listeners"] = {"multicast": {"group": GROUP[0], "port": GROUP[1]}}
     if plan.has_device_keys:
         spec["authentication"] = {"keys": [{"id": 1, "keyFrom": {"secretRef": {"name": "keys", "key": "shared"}}}]}
     if plan.window_samples:
@@ -86,8 +87,18 @@ async def _raise_crash(tasks):
     raise await tasks.crashed()
 
 
-async def _create_archive(node):
+async def _keep_archive(world, machine, node):
+    handler, faults = SubscriptionHandler(node), world.faults[machine]
+    overflow = pb.OVERFLOW_DROP_OLDEST if machine.drops_oldest else pb.OVERFLOW_UNSPECIFIED
+    while True:
+        await _retry(handler.create, pb.CreateSubscriptionRequest(name="archive", uri=VALUES, overflow=overflow))
+        await world.until(lambda: FaultKind.DELETED in faults)
+        await _retry(handler.delete, pb.DeleteSubscriptionRequest(name="archive"))
+        await world.until(lambda: FaultKind.DELETED not in faults)
+
+
+async def _retry(method, request):
     while True:
         with suppress(ServiceError):
-            return await SubscriptionHandler(node).create(pb.CreateSubscriptionRequest(name="archive", uri=ALL_URIS))
+            return await method(request)
         await asyncio.sleep(0.5)

@@ -1,4 +1,4 @@
-"""A fake of a gRPC channel, which connects the real client to the real servicer without flow control or deadlines."""
+"""A fake of a gRPC channel, which connects the real client to the real servicer. It has no deadlines."""
 
 import asyncio
 from contextlib import aclosing
@@ -12,11 +12,14 @@ from grpc.aio import EOF, AioRpcError, Metadata
 from forebay.runtime import ServiceError
 from forebay.runtime.grpc.cancellation import failed
 from forebay.runtime.grpc.status import DETAILS_KEY, to_status
-from support.conduit.simulation.plan import FaultKind
+from support.conduit.simulation.model import FaultKind
 from support.store.simulation.loop import PROCESS
 
 REQUEST_LIMIT = 100_000
 """Far below the real limit, so that a request that exceeds it is cheap."""
+MAX_LAG = 1.5
+UNREAD_RESPONSES = 2
+"""Number of responses that a client leaves unread before flow control stops the servicer."""
 
 
 class GrpcNetwork:
@@ -31,7 +34,7 @@ class GrpcNetwork:
 
     def reset(self, machine):
         """Break the connections from or to a machine."""
-        for call in [call for call in self.calls if machine in (call.client, call.client.node)]:
+        for call in [call for call in self.calls if machine in (call.client, call.node)]:
             call.abort(failed("Connection reset by peer"))
 
 
@@ -75,10 +78,12 @@ class FakeCall:
 
     def __init__(self, network, client, method, request=None, timeout=None):
         self.client = client
+        self.node = client.node
         self._network = network
         self._world = network.world
         self._requests = asyncio.Queue()
         self._responses = asyncio.Queue()
+        self._was_read = asyncio.Event()
         self._is_over = False
         self._handling = None
         server = self._world.processes[client.node]
@@ -107,6 +112,7 @@ class FakeCall:
         except asyncio.CancelledError:
             self.cancel()
             raise
+        self._was_read.set()
         if response is EOF or isinstance(response, BaseException):
             self._responses.put_nowait(response)  # for the next read
         if isinstance(response, BaseException):
@@ -140,24 +146,33 @@ class FakeCall:
         self._world.note_traffic(data)
         return message.FromString(data)
 
-    def _transmit(self, arrive, item):
-        self._world.loop.call_later(self.client.round_trip / 2, arrive, item, context=Context())
+    def _transmit(self, arrive, item, lag=0):
+        self._world.loop.call_later(self.client.round_trip / 2 + lag, arrive, item, context=Context())
 
     async def _handle(self, method, *, is_streaming):
         try:
             result = method(self._read_requests() if is_streaming else await self._requests.get(), FakeContext())
             if isawaitable(result):
-                self._transmit(self._respond, self._copy(await result))
+                response = self._copy(await result)
+                is_late = FaultKind.LAG in self._world.faults[self.client] and hasattr(response, "taken")
+                lag = self._world.loop.random.uniform(0, MAX_LAG) if is_late else 0
+                self._transmit(self._respond, response, lag)
             else:
                 async with aclosing(result):
                     async for response in result:
                         self._transmit(self._respond, self._copy(response))
-            self._transmit(self._respond, EOF)
+                        await self._until_room()
+                self._transmit(self._respond, EOF)
         except ServiceError as error:
             details = Metadata((DETAILS_KEY, to_status(error).SerializeToString()))
             self._transmit(self._respond, AioRpcError(error.code, Metadata(), details, str(error)))
         finally:
             self._network.calls.pop(self, None)
+
+    async def _until_room(self):
+        while self._responses.qsize() >= UNREAD_RESPONSES:
+            self._was_read.clear()
+            await self._was_read.wait()
 
     async def _read_requests(self):
         while True:

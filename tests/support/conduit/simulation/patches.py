@@ -10,6 +10,8 @@ from unittest.mock import patch
 import structlog
 
 from forebay.client.conduit import Subscription
+from forebay.conduit.durable.formats import Overflow
+from forebay.conduit.durable.subscription import DurableSubscription
 from forebay.conduit.streams.subscriber_queue import SubscriberQueue
 from forebay.protocols.conduit.transport.incarnation_counter import INCARNATIONS
 from support.store.simulation.loop import PROCESS
@@ -34,10 +36,12 @@ def simulated(world):
         patch("os.urandom", random.randbytes),
         patch("secrets.token_bytes", random.randbytes),
         patch(f"{TRANSPORT}.socket_engine.open_unicast", world.udp.open),
+        patch(f"{TRANSPORT}.membership.open_group", world.udp.open_group),
         patch.multiple(f"{TRANSPORT}.network_watch", has_route=lambda _: True, is_unassigned=lambda _: False),
         patch("forebay.client.service_client.open_channel", world.grpc.open_channel),
         patch.object(SubscriberQueue, "put", _observed(SubscriberQueue.put, world.ledger)),
         patch.object(Subscription, "take", _observed(Subscription.take, world.ledger)),
+        *_observed_archives(world.ledger),
     ]
     with ExitStack() as stack:
         for replacement in patches:
@@ -50,10 +54,33 @@ def simulated(world):
 def _observed(take, ledger):
     def take_and_record(queue, delivery):
         taken = take(queue, delivery)
-        ledger.record_taken(queue, delivery.payloads[:taken])
+        ledger.record_taken(queue, delivery.payloads[:taken], PROCESS.get().machine)
         return taken
 
     return take_and_record
+
+
+def _observed_archives(ledger):
+    take, release = DurableSubscription.__call__, DurableSubscription._release
+
+    def may_drop(subscription):
+        has_outage = subscription.problem or not subscription._spill.available
+        return has_outage and subscription.log.state.overflow is Overflow.DROP_OLDEST
+
+    def take_and_record(subscription, delivery):
+        taken = take(subscription, delivery)
+        ledger.record_buffered(subscription, delivery.payloads[:taken])
+        if may_drop(subscription):
+            ledger.excuse(subscription)
+        return taken
+
+    def excuse_and_release(subscription, count):
+        if subscription.deleted or may_drop(subscription):
+            ledger.excuse(subscription)
+        release(subscription, count)
+
+    yield patch.object(DurableSubscription, "__call__", take_and_record)
+    yield patch.object(DurableSubscription, "_release", excuse_and_release)
 
 
 @contextmanager

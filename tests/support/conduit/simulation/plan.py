@@ -1,109 +1,21 @@
 """Chooses the machines, the load and the faults of a seed."""
 
-from dataclasses import dataclass, field
-from enum import StrEnum, auto
+from math import inf
 from random import Random
+
+from support.conduit.simulation.model import ALL_URIS, NOISE, VALUES, Fault, FaultKind, Kind, Load, Machine, Subscriber
+from support.conduit.simulation.redis import SYNC_SECONDS
+from support.conduit.simulation.scenarios import LARGE_QUEUE, LEASE, SCENARIOS, Role
 
 ROUND_TRIPS = (0.001, 0.02, 0.2, 0.6)
 FAULT_SECONDS = (0.02, 0.3, 1, 3, 7, 12)
 """The longer ones outlast a lease, and then a short resume period."""
-SMALL_QUEUE = 4
-SMALL_WINDOW = 8
-
-
-class Kind(StrEnum):
-    NODE = auto()
-    """A ConduitNode."""
-    DEVICE = auto()
-    """A program with an embedded node, which is a peer of every ConduitNode."""
-    CLIENT = auto()
-    """A program that is attached to one ConduitNode over gRPC."""
-    SHOVEL = auto()
-    """The destination side of a Shovel."""
-
-
-class FaultKind(StrEnum):
-    OUTAGE = auto()
-    """No datagram gets in or out. A gRPC connection is reset, and cannot be opened again."""
-    DEAF = auto()
-    """Datagrams get out, but not in."""
-    LOSS = auto()
-    """Some datagrams are lost, and the others are reordered."""
-    FLAPPING = auto()
-    """The gRPC connection is reset whenever a batch has been written, before its outcome returns."""
-    CRASH = auto()
-    STOP = auto()
-    """The program ends normally, and starts again."""
-    FREEZE = auto()
-    REDIS_OUTAGE = auto()
-    SLOW_REDIS = auto()
-    UNSUBSCRIBED = auto()
-    UNREAD = auto()
-    """The program does not read its subscription."""
-    REVOKED = auto()
-    """One node takes away the device's right to publish its URI."""
-    GRANTED = auto()
-    """The nodes give the device a further right."""
-    OVERSIZED = auto()
-    """One call exceeds the size limit of a gRPC request."""
-
-
-@dataclass(frozen=True)
-class Load:
-    """The `deliver` calls of one publisher. Each call has a task of its own."""
-
-    calls_per_second: float
-    samples_per_call: int
-    sample_bytes: int
-    durable: bool
-    skip_suspended: bool
-    congestion: str
-    deadline: float
-    """Seconds that samples wait for window space; 0 is unlimited."""
-    merge: bool
-    timeout_factor: float
-    """The timeout of a call, as a multiple of the time that it needs without faults."""
-
-
-@dataclass(frozen=True)
-class Subscriber:
-    """A plain subscription."""
-
-    queue_samples: int
-    slow: str
-    """The overflow policy of a gRPC client."""
-
-
-@dataclass(eq=False)
-class Machine:
-    kind: Kind
-    name: str
-    host: str
-    round_trip: float
-    """Of the machine's own link. A path between two machines has the longer of their round trips."""
-    node: "Machine | None" = field(default=None, repr=False)
-    """The ConduitNode that a gRPC client or a Shovel uses."""
-    load: Load | None = None
-    subscriber: Subscriber | None = None
-    has_archive: bool = False
-    """Whether a node has a durable subscription."""
-    keeps_identity: bool = True
-    """Whether a device has the same peer ID and port after a restart."""
-
-    @property
-    def uri(self):
-        return f"/plant/{self.name}/value"
-
-
-@dataclass(frozen=True)
-class Fault:
-    kind: FaultKind
-    machine: Machine
-    start: float
-    seconds: float
-
-    def __str__(self):
-        return f"{self.kind} of {self.machine.name} for {self.seconds} s"
+WARM_SECONDS = 4
+"""Time by which the sessions are open, and the first calls have returned."""
+REDIS_FAULTS = FaultKind.REDIS_OUTAGE, FaultKind.POWER_FAILURE, FaultKind.SLOW_REDIS
+HARMLESS = {FaultKind.BURST, FaultKind.CANCELLED, FaultKind.UNREAD, FaultKind.DELETED, *REDIS_FAULTS}
+"""The faults that end no session and no subscription of a device."""
+SILENCES = {FaultKind.OUTAGE, FaultKind.FREEZE}
 
 
 class Plan:
@@ -112,15 +24,21 @@ class Plan:
     def __init__(self, seed):
         self._random = Random(seed)
         choose = self._random.choice
-        self.has_device_keys = choose((False, True))
-        self.resume_period = choose((2, 2, 6))
-        self.window_samples = choose((SMALL_WINDOW, None, None))
+        self.scenario = scenario = SCENARIOS[seed % len(SCENARIOS)]
+        self._has_multicast = choose(scenario.has_multicast)
+        self.has_device_keys = not self._has_multicast and choose((False, True))
+        self.resume_period = choose(scenario.resume_periods)
+        self.window_samples = choose(scenario.window_samples)
         """The size of every transmit window, or None for the default."""
-        self._queue_samples = choose((SMALL_QUEUE, 16_384, 16_384, 16_384))
+        self._queue_samples = choose(scenario.queue_samples)
         self.machines = []
-        self.nodes = [self._add_node() for _ in range(choose((1, 2)))]
+        self.nodes = [self._add(Kind.NODE, ROUND_TRIPS[:3]) for _ in range(choose(scenario.nodes))]
+        if choose(scenario.has_archive):
+            self._add_archives()
         self._add_programs()
-        self.faults = self._choose_faults()
+        self._receivers = [*self.archives, *(machine.peer for machine in self.subscribers)]
+        self._random.shuffle(self._receivers)
+        self.faults = [*self._scenario_faults(), *self._random_faults()]
 
     @property
     def devices(self):
@@ -131,6 +49,15 @@ class Plan:
         return [machine for machine in self.machines if machine.load]
 
     @property
+    def subscribers(self):
+        """The programs that subscribe to the samples of `deliver`."""
+        return [machine for machine in self.machines if machine.subscriber and machine.subscriber.pattern != NOISE]
+
+    @property
+    def archives(self):
+        return [node for node in self.nodes if node.has_archive]
+
+    @property
     def revoking_node(self):
         """The node that revokes rights. It has a durable subscription if any node has one."""
         return max(self.nodes, key=lambda node: node.has_archive)
@@ -138,98 +65,163 @@ class Plan:
     @property
     def has_bottleneck(self):
         """Whether a small window or queue limits the rate, so that concurrent calls can time out without a fault."""
-        return bool(self.window_samples) or self._queue_samples == SMALL_QUEUE
+        has_large_samples = any(any(machine.load.sample_bytes) for machine in self.publishers)
+        fills_group_window = self._has_multicast and has_large_samples  # That window does not grow.
+        return bool(self.window_samples) or self._queue_samples < LARGE_QUEUE or fills_group_window
 
     @property
     def longest_round_trip(self):
         return max(machine.round_trip for machine in self.machines if machine.node is None)
 
+    def has_fault(self, kind):
+        return any(fault.kind is kind for fault in self.faults)
+
     def call_seconds(self, publisher):
         """Return the most time that a call of a publisher needs without faults and bottlenecks."""
         grpc_round_trip = publisher.round_trip if publisher.node else 0
-        return 0.3 + 2 * grpc_round_trip + 2 * self.longest_round_trip
+        syncs = 0 if all(node.syncs_writes for node in self.nodes) else 2
+        return 0.3 + 2 * grpc_round_trip + 2 * self.longest_round_trip + syncs * SYNC_SECONDS
+
+    def steady_subscribers(self, call):
+        """Return the devices for which a call must wait, because their subscriptions and sessions last."""
+        publisher, load = call.publisher, call.publisher.load
+        if load.congestion != "block" or load.deadline or not self._keeps_sessions(publisher.peer, call):
+            return []
+        if any(fault.machine is publisher and fault.kind is FaultKind.MOVED for fault in self.faults):
+            return []
+        return [
+            device for device in self.subscribers if device.kind is Kind.DEVICE and self._keeps_sessions(device, call)
+        ]
+
+    def _keeps_sessions(self, machine, call):
+        faults = [fault for fault in self.faults if fault.machine is machine and fault.kind not in HARMLESS]
+        if not faults:
+            return True
+        # A suspended peer is skipped on request, and its session ends if its full window holds up the others.
+        is_awaited = not (call.skip_suspended or self.window_samples)
+        is_brief = faults[0].kind in SILENCES and faults[0].seconds < LEASE + self.resume_period - 3
+        return is_awaited and is_brief and sum(fault.kind not in HARMLESS for fault in self.faults) == 1
 
     def _add(self, kind, round_trips=ROUND_TRIPS):
         number = len(self.machines) + 1
+        if kind in (Kind.CLIENT, Kind.SHOVEL):
+            # A confirmation that is sent too early shows only if it is faster than the samples.
+            round_trips = (0.001, 0.001, *round_trips)
         machine = Machine(kind, f"{kind}{number}", f"192.0.2.{number}", self._random.choice(round_trips))
         if kind in (Kind.CLIENT, Kind.SHOVEL):
             machine.node = self._random.choice(self.nodes)
+        else:
+            machine.is_in_group = self._has_multicast and (kind is Kind.NODE or self._random.random() < 0.8)
         if kind is Kind.DEVICE and not self.has_device_keys:
             machine.keeps_identity = self._random.random() < 0.7
         self.machines.append(machine)
         return machine
 
-    def _add_node(self):
-        node = self._add(Kind.NODE, ROUND_TRIPS[:3])
-        node.has_archive = self._random.random() < 0.45
-        return node
+    def _add_archives(self):
+        for node in self._random.choices(self.nodes, k=self._random.choice((1, 1, 2))):
+            node.has_archive = True
+            node.drops_oldest = self._random.random() < 0.15
+            node.syncs_writes = self._random.random() < 0.4
 
     def _add_programs(self):
-        choose = self._random.choice
-        has_archive = any(node.has_archive for node in self.nodes)
+        choose, scenario = self._random.choice, self.scenario
         for _ in range(choose((1, 1, 2))):
-            publisher = self._add(choose((Kind.CLIENT, Kind.CLIENT, Kind.DEVICE, Kind.DEVICE, Kind.SHOVEL)))
-            publisher.load = self._choose_load(durable=has_archive and self._random.random() < 0.7)
-        # With many subscribers, one of them would always have a sample, and hide a false confirmation.
-        for _ in range(choose((0, 1, 1) if has_archive else (1, 1, 1, 2))):
-            self._add_subscriber(choose((Kind.CLIENT, Kind.DEVICE, Kind.DEVICE)))
+            publisher = self._add(choose(scenario.publishers))
+            publisher.load = self._choose_load(publisher)
+        for _ in range(choose(scenario.subscriber_counts)):
+            self._add_subscriber(choose(scenario.subscribers))
         # Devices are not peers of each other, and nodes do not forward samples.
-        reaches_devices = has_archive or any(machine.subscriber and machine.node for machine in self.machines)
+        reaches_devices = self.archives or any(machine.node for machine in self.subscribers)
         if not reaches_devices and any(device.load for device in self.devices):
             self._add_subscriber(Kind.CLIENT)
         for device in self.devices:
-            if device.load and device.load.durable and self._random.random() < 0.7:
-                device.subscriber = Subscriber(16_384, "hold")
+            if device.load and self._random.random() < 0.4:
+                device.subscriber = Subscriber(self._queue_samples, "hold")
+        if any(machine.load.has_noise for machine in self.publishers) and choose((False, True)):
+            self._add(choose(scenario.subscribers)).subscriber = Subscriber(LARGE_QUEUE, "hold", NOISE)
 
     def _add_subscriber(self, kind):
-        self._add(kind).subscriber = Subscriber(self._queue_samples, self._random.choice(("end", "drop", "hold")))
-
-    def _choose_load(self, *, durable):
         choose = self._random.choice
-        congestion = choose(("block", "block", "spill", "spill", "drop")) if self.window_samples else "block"
+        machine = self._add(kind)
+        if machine.node:  # A local subscriber has its samples before any mistake can matter.
+            others = [node for node in self.nodes if node is not self.publishers[0].node]
+            machine.node = choose([*self.nodes, *others, *others])
+        slow = choose(("unspecified", "end", "end", "drop", "hold"))
+        read_seconds = choose((0, 0.02)) if self._queue_samples < LARGE_QUEUE else 0
+        pattern, has_callback = choose((ALL_URIS, VALUES)), kind is Kind.DEVICE and choose((False, True, True))
+        machine.subscriber = Subscriber(self._queue_samples, slow, pattern, read_seconds, has_callback)
+
+    def _choose_load(self, publisher):
+        choose = self._random.choice
+        congestion = choose(("block", "block", "block", "spill", "spill", "drop")) if self.window_samples else "block"
+        is_shovel = publisher.kind is Kind.SHOVEL
+        flags = [(False,), (True,)] if is_shovel else [(False,), (True,), (False, True)]
         return Load(
             calls_per_second=choose((1, 2, 5)),
-            samples_per_call=choose((1, 1, 5)),
-            sample_bytes=choose((0, 0, 0, 1500)),
-            durable=durable,
-            skip_suspended=choose((False, True)),
+            samples_per_call=choose(((1,), (1, 2, 5), (1, 1, 1, 1, 12))),
+            sample_bytes=choose(self.scenario.sample_bytes),
+            durable=choose([(True,), *flags]) if self.archives else (False,),
+            skip_suspended=choose(flags),
             congestion=congestion,
-            deadline=choose((0, 0, 1)) if self.window_samples and congestion == "block" else 0,
+            deadline=choose((0, 0.1, 0.3)) if self.window_samples and congestion == "block" else 0,
             merge=choose((False, False, True)),
-            timeout_factor=choose((1.2, 50)),
+            timeout_factors=choose(((inf,), (inf,), (1.2,), (0.002, 0.02, 0.2, 1.2, inf, inf))),
+            switching=choose((False, True)),
+            has_noise=not is_shovel and choose((False, False, True)),
         )
 
-    def _choose_faults(self):
+    def _scenario_faults(self):
+        random = self._random
+        for step in self.scenario.steps:
+            for machine in self._machines_of(step.role):
+                possible = (None, FaultKind.LIMITED, *self._possible_faults(machine))
+                if kind := random.choice([kind for kind in step.kinds if kind in possible] or [None]):
+                    yield Fault(kind, machine, WARM_SECONDS + random.uniform(*step.start), random.choice(step.seconds))
+
+    def _machines_of(self, role):
+        first_receiver = min(self._receivers, key=lambda peer: peer is self.publishers[0].peer)
+        return {
+            Role.PUBLISHERS: self.publishers,
+            Role.PUBLISHING_NODES: [node for node in self.nodes if node in (each.node for each in self.publishers)],
+            Role.SUBSCRIBERS: self.subscribers,
+            Role.ARCHIVES: self.archives,
+            Role.FIRST_RECEIVER: [first_receiver],
+            Role.OTHER_SUBSCRIBERS: [machine for machine in self.subscribers if machine.peer is not first_receiver],
+        }[role]
+
+    def _random_faults(self):
         """Faults interact only if they hit the same machines at about the same time."""
         random = self._random
         weights = [2 if machine.load else 1 for machine in self.machines]
         targets = random.choices(self.machines, weights, k=random.choice((1, 2, 4)))
         first = random.choice((0, 3, 3, 3))
         period = random.choice((1, 4))
-        faults = []
-        for machine in random.choices(targets, k=random.randint(1, 5)):
+        for machine in random.choices(targets, k=random.choice(self.scenario.random_faults)):
             kind = random.choice(self._possible_faults(machine))
-            faults.append(Fault(kind, machine, first + random.uniform(0, period), random.choice(FAULT_SECONDS)))
+            yield Fault(kind, machine, first + random.uniform(0, period), random.choice(FAULT_SECONDS))
         # A revoked device needs a few seconds to open its next session.
-        faults += (
-            Fault(FaultKind.REVOKED, device, random.uniform(0, 4), random.choice((3, 7)))
-            for device in self.devices
-            if self.has_device_keys and device.load and random.random() < 0.6
-        )
-        return faults
+        for device in self.devices:
+            if self.has_device_keys and device.load and random.random() < 0.4:
+                yield Fault(FaultKind.REVOKED, device, random.uniform(0, 4), random.choice((3, 7)))
 
     def _possible_faults(self, machine):
         kinds = [FaultKind.OUTAGE, FaultKind.CRASH]
         if machine.node is None:
             kinds += [FaultKind.DEAF, FaultKind.LOSS, FaultKind.STOP, FaultKind.FREEZE]
+        elif len(self.nodes) > 1:
+            kinds += [FaultKind.MOVED]
         if machine.kind is Kind.NODE:
-            kinds += [FaultKind.REDIS_OUTAGE, FaultKind.SLOW_REDIS]
+            kinds += REDIS_FAULTS
+        if machine.has_archive:
+            kinds += [FaultKind.DELETED]
         if machine.node and machine.load:
-            kinds += [FaultKind.FLAPPING] * 2
+            kinds += [FaultKind.FLAPPING, FaultKind.FLAPPING, FaultKind.LAG]
+        if machine.load and machine.kind is not Kind.SHOVEL:
+            kinds += [FaultKind.BURST, FaultKind.CANCELLED]
         if machine.kind is Kind.CLIENT and machine.load:
             kinds += [FaultKind.OVERSIZED]
         if machine.subscriber:
-            kinds += [FaultKind.UNSUBSCRIBED, FaultKind.UNREAD]
-        if machine.kind is Kind.DEVICE and self.has_device_keys:
-            kinds += [FaultKind.GRANTED]
+            kinds += [FaultKind.UNSUBSCRIBED, FaultKind.UNREAD, FaultKind.CHURN]
+        if machine.kind is Kind.DEVICE:
+            kinds += [FaultKind.GRANTED] * self.has_device_keys + [FaultKind.CLOSED] * bool(machine.load)
         return kinds

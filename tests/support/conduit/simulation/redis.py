@@ -1,28 +1,42 @@
 """A fake of a node's Redis, whose data outlasts the node. It runs no Lua, and its leases never expire."""
 
 import asyncio
+from functools import partial
 
 from forebay.conduit.durable.formats import STATE_KEY, decode_delivery
 from forebay.spill import SpillUnavailableError
-from support.conduit.simulation.plan import FaultKind
+from support.conduit.simulation.model import FaultKind
 from support.spill.memory_spool import MemoryRedis, MemorySpill
 from support.spill.memory_timetable import MemoryTimetable
 
 LATENCY = 0.002
 SLOW_LATENCY = 0.5
+SYNC_SECONDS = 0.1
+SLOW_SYNC_SECONDS = 2.5
 
 
 class FakeRedis(MemoryRedis):
     def __init__(self, world, node):
         super().__init__(world.loop)
-        self.lazy = True  # Copying the data at each write would be slow, and this Redis never restarts.
+        self.lazy = True  # Copying the data at each write would be slow, and its spools lose nothing.
         self.timetables = {}
         self.world = world
+        self.syncs_writes = node.syncs_writes
+        self.restarts = 0
         self._faults = world.faults[node]
+
+    def lose_power(self):
+        self.restarts += 1
+        for table in self.timetables.values():
+            table.rows = dict(table.rows_on_disk)
+
+    @property
+    def is_slow(self):
+        return FaultKind.SLOW_REDIS in self._faults
 
     async def transmit(self):
         """Wait for a command or a reply. Raises `SpillUnavailableError` during an outage."""
-        await asyncio.sleep(SLOW_LATENCY if FaultKind.SLOW_REDIS in self._faults else LATENCY)
+        await asyncio.sleep(SLOW_LATENCY if self.is_slow else LATENCY)
         if self.unavailable:
             raise SpillUnavailableError("the connection was lost")
 
@@ -49,19 +63,47 @@ class FakeSpill(MemorySpill):
 
 
 class SubscriptionTable(MemoryTimetable):
-    """Reports the samples that it stores to the ledger. A write can take effect although its reply is lost."""
+    """Reports the samples that reach its disk to the ledger. A write can take effect although its reply is lost."""
 
     def __init__(self, redis):
         super().__init__()
+        self.needs_sync = not redis.syncs_writes
+        self.rows_on_disk = {}
         self._redis = redis
+        self._connection = 0
+        """The Redis process from which the table was loaded."""
 
     async def load(self):
         await self._redis.transmit()
+        self._connection = self._redis.restarts
+
+    async def purge(self):
+        await self._redis.transmit()
+        self._redis.timetables = {owner: table for owner, table in self._redis.timetables.items() if table is not self}
 
     async def change(self, put, struck, *, force=False):
-        await self._redis.transmit()
-        for row in put:
-            if row.key != STATE_KEY and row.key not in self.rows:
-                self._redis.world.ledger.record_stored(self, decode_delivery(row.value).samples)
+        await self._transmit(self._connection)
         await super().change(put, struck)
+        if not self.needs_sync:
+            self._write_to_disk(self.rows)
+        await self._transmit(self._connection)
+
+    def sync_point(self):
+        return partial(self._sync, self._connection, dict(self.rows))
+
+    async def _sync(self, connection, rows):
+        await asyncio.sleep(SLOW_SYNC_SECONDS if self._redis.is_slow else SYNC_SECONDS)
+        await self._transmit(connection)
+        self._write_to_disk(rows)
+        await self._transmit(connection)
+
+    async def _transmit(self, connection):
         await self._redis.transmit()
+        if connection != self._redis.restarts:
+            raise SpillUnavailableError("the connection was lost")
+
+    def _write_to_disk(self, rows):
+        for key, row in rows.items():
+            if key != STATE_KEY and key not in self.rows_on_disk:
+                self._redis.world.ledger.record_stored(self, decode_delivery(row.value).samples)
+        self.rows_on_disk.update(rows)

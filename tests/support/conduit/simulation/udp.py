@@ -1,11 +1,13 @@
-"""A fake of UDP, with latency, losses and outages."""
+"""A fake of UDP and one multicast group, with latency, losses and outages."""
 
 import asyncio
+import errno
 from contextvars import Context
 from functools import partial
+from socket import IP_ADD_MEMBERSHIP
 
 from forebay.protocols.conduit.transport.segment_backoff import SegmentBackoff
-from support.conduit.simulation.plan import FaultKind
+from support.conduit.simulation.model import GROUP, FaultKind
 from support.store.simulation.loop import PROCESS
 
 LOSS_RATE = 0.3
@@ -16,6 +18,8 @@ class UdpNetwork:
         self._world = world
         self._machines = {machine.host: machine for machine in world.plan.machines}
         self._sockets = {}
+        self._members = {}
+        """The latest socket of each member of the multicast group."""
 
     def open(self, _host, port, _buffer_bytes):
         """Replaces `open_unicast`. The port of a crashed process is free again."""
@@ -24,10 +28,19 @@ class UdpNetwork:
         self._sockets[address] = FakeSocket(self, process, address)
         return self._sockets[address]
 
+    def open_group(self, *_):
+        """Replaces `open_group`."""
+        process = PROCESS.get()
+        self._members[process.machine] = FakeSocket(self, process, GROUP)
+        return self._members[process.machine]
+
     def send(self, source, datagrams, address):
+        for receiver in self._members if address == GROUP else [self._machines[address[0]]]:
+            self._send_to(receiver, source, datagrams, address)
+
+    def _send_to(self, receiver, source, datagrams, address):
         world = self._world
         sender = source.process.machine
-        receiver = self._machines[address[0]]
         faults = world.faults[sender] | world.faults[receiver]
         if FaultKind.OUTAGE in faults or FaultKind.DEAF in world.faults[receiver]:
             return
@@ -39,10 +52,10 @@ class UdpNetwork:
                     continue
                 delay *= 1 + random.random()
             world.note_traffic(datagram)
-            world.loop.call_later(delay, self._arrive, datagram, source.address, address, context=Context())
+            world.loop.call_later(delay, self._arrive, datagram, source.address, receiver, address, context=Context())
 
-    def _arrive(self, datagram, source, address):
-        if socket := self._sockets.get(address):
+    def _arrive(self, datagram, source, receiver, address):
+        if socket := self._members[receiver] if address == GROUP else self._sockets.get(address):
             socket.receive(datagram, source)
 
 
@@ -57,11 +70,18 @@ class FakeSocket:
         self.address = address
         self.segment_backoff = SegmentBackoff()
         self._network = network
+        self._has_joined = False
         self._received = []
         self._on_readable = None
 
     def fileno(self):
         return self
+
+    def set_address_option(self, option, *_):
+        if option == IP_ADD_MEMBERSHIP:
+            if self._has_joined:
+                raise OSError(errno.EADDRINUSE, "Address already in use")
+            self._has_joined = True
 
     def add_reader(self, callback, *arguments):
         self._on_readable = partial(callback, *arguments)

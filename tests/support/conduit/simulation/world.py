@@ -13,10 +13,12 @@ from support.conduit.simulation.conduit_node import admit_devices, run_node
 from support.conduit.simulation.grpc_channel import GrpcNetwork
 from support.conduit.simulation.ledger import Ledger
 from support.conduit.simulation.loop import SimulationLoop
+from support.conduit.simulation.model import Fault, FaultKind, Kind
 from support.conduit.simulation.patches import simulated
-from support.conduit.simulation.plan import FaultKind, Kind, Plan
+from support.conduit.simulation.plan import Plan
 from support.conduit.simulation.process import Process
 from support.conduit.simulation.redis import FakeRedis
+from support.conduit.simulation.scenarios import OUTAGES
 from support.conduit.simulation.udp import UdpNetwork
 
 PROGRAMS = {Kind.NODE: run_node, Kind.DEVICE: run_device, Kind.CLIENT: run_client, Kind.SHOVEL: run_shovel}
@@ -61,8 +63,8 @@ class World:
         self.loop = SimulationLoop(Random(f"timing {seed}"))
         self.loop.set_exception_handler(self._report_loop_error)
         self.ledger = Ledger(self.loop)
-        self.faults = {machine: set() for machine in self.plan.machines}
-        """The kinds of faults that each machine has at present."""
+        self.faults = {machine: {} for machine in self.plan.machines}
+        """The faults that each machine has at present, by their kind."""
         self.is_healed = False
         """Whether the last fault has ended."""
         self.processes = {}
@@ -88,6 +90,7 @@ class World:
 
     async def run(self):
         plan = self.plan
+        self.log(plan.scenario.name)
         self.log(f"device keys: {plan.has_device_keys}, resume: {plan.resume_period} s, window: {plan.window_samples}")
         for machine in plan.machines:
             self.log(f"{machine}, using {machine.node.name}" if machine.node else machine)
@@ -118,18 +121,21 @@ class World:
     async def _inject(self, fault):
         await asyncio.sleep(fault.start)
         current = self.faults[fault.machine]
-        if fault.kind in current or (fault.kind in PROCESS_FAULTS and current & PROCESS_FAULTS):
+        if fault.kind in current or (fault.kind in PROCESS_FAULTS and current.keys() & PROCESS_FAULTS):
             return
         self.log(f"begin: {fault}")
-        current.add(fault.kind)
+        current[fault.kind] = fault
         self._apply(fault)
         if fault.kind in PROCESS_FAULTS:
             await self._interrupt_process(fault)
         else:
             await asyncio.sleep(fault.seconds)
         self.log(f"end: {fault}")
-        current.remove(fault.kind)
+        del current[fault.kind]
         self._apply(fault)
+        if fault.kind is FaultKind.LIMITED:
+            await self.until(lambda: not current.keys() & PROCESS_FAULTS)
+            await self._inject(Fault(FaultKind.STOP, fault.machine, 0, 0))
 
     def _apply(self, fault):
         """React to the beginning or the end of a fault. The fakes and the programs look up the others themselves."""
@@ -137,8 +143,13 @@ class World:
         is_active = fault.kind in self.faults[machine]
         if fault.kind is FaultKind.OUTAGE and machine.node and is_active:
             self.grpc.reset(machine)
-        elif fault.kind is FaultKind.REDIS_OUTAGE:
-            self.redis[machine].unavailable = is_active
+        elif fault.kind is FaultKind.MOVED and is_active:
+            self.grpc.reset(machine)
+            machine.node = next(node for node in self.plan.nodes if node is not machine.node)
+        elif fault.kind in OUTAGES:
+            self.redis[machine].unavailable = any(kind in OUTAGES for kind in self.faults[machine])
+            if fault.kind is FaultKind.POWER_FAILURE and is_active:
+                self.redis[machine].lose_power()
         elif fault.kind in (FaultKind.REVOKED, FaultKind.GRANTED):
             for node in self.plan.nodes:
                 process = self.processes[node]
@@ -156,6 +167,7 @@ class World:
             self.loop.resume(process)
             return
         process.servicer = None
+        self.ledger.abandon_calls(fault.machine)
         self.grpc.reset(fault.machine)
         await asyncio.sleep(fault.seconds)
         self._start(fault.machine)
@@ -168,9 +180,8 @@ class World:
         backlog_end = healed_at
         waiting = self.plan.publishers
         while waiting and self.loop.now < backlog_end + allowed_seconds:
-            copies = ledger.count_copies(before=healed_at)
             await asyncio.sleep(1)
-            if self.plan.has_bottleneck and ledger.count_copies(before=healed_at) > copies:
+            if self.plan.has_bottleneck and ledger.has_progressed(before=healed_at):
                 backlog_end = min(self.loop.now, healed_at + MAX_BACKLOG_SECONDS)
             waiting = [publisher for publisher in waiting if not ledger.has_recovered(publisher, healed_at)]
         for publisher in waiting:

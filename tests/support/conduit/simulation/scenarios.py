@@ -1,0 +1,206 @@
+"""The situations that the seeds take in turn. Each says which machines are likely, and which faults meet.
+
+Independent faults seldom coincide, but a confirmation is at risk only during the round trip that it takes.
+"""
+
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import NamedTuple
+
+from support.conduit.simulation.model import FaultKind as F
+from support.conduit.simulation.model import Kind
+
+LEASE = 5
+"""Seconds after which a silent peer is suspended."""
+SMALL_WINDOW = 8
+LARGE_QUEUE = 16_384
+OUTAGES = F.REDIS_OUTAGE, F.POWER_FAILURE
+
+
+class Role(Enum):
+    PUBLISHERS = auto()
+    PUBLISHING_NODES = auto()
+    SUBSCRIBERS = auto()
+    ARCHIVES = auto()
+    FIRST_RECEIVER = auto()
+    """A peer with a subscription, which is not the first publisher's own node if there is another."""
+    OTHER_SUBSCRIBERS = auto()
+    """The subscribers that are not on the first receiver."""
+
+
+class Step(NamedTuple):
+    """Gives each machine of a role one of the faults that it can have. None among them stands for no fault."""
+
+    role: Role
+    kinds: tuple[F | None, ...]
+    start: tuple[float, float]
+    """The earliest and the latest start, relative to the other steps."""
+    seconds: tuple[float, ...]
+
+
+@dataclass(frozen=True)
+class Scenario:
+    """A plan picks one value from each tuple but `steps`."""
+
+    name: str
+    steps: tuple[Step, ...] = ()
+    random_faults: tuple[int, ...] = (0, 0, 1)
+    nodes: tuple[int, ...] = (1, 2, 2)
+    has_archive: tuple[bool, ...] = (False,)
+    publishers: tuple[Kind, ...] = (Kind.CLIENT,) * 4 + (Kind.DEVICE,) * 2 + (Kind.SHOVEL,)
+    subscribers: tuple[Kind, ...] = (Kind.CLIENT, Kind.DEVICE)
+    subscriber_counts: tuple[int, ...] = (1, 1, 1, 2)
+    """With many subscribers, one of them would always have a sample, and hide a false confirmation."""
+    queue_samples: tuple[int, ...] = (4, LARGE_QUEUE, LARGE_QUEUE, LARGE_QUEUE)
+    window_samples: tuple[int | None, ...] = (SMALL_WINDOW, None, None, None, None)
+    sample_bytes: tuple[tuple[int, ...], ...] = ((0,), (0,), (0, 0, 0, 0, 1500, 3000))
+    resume_periods: tuple[int, ...] = (2, 2, 6)
+    has_multicast: tuple[bool, ...] = (False, False, False, True)
+
+
+SCENARIOS = (
+    Scenario("unrelated faults", random_faults=(1, 2, 3, 4, 5), has_archive=(False, True)),
+    Scenario(
+        "a burst meets a nearly full queue",
+        (
+            Step(Role.SUBSCRIBERS, (F.UNREAD,), (-1, 0), (1, 3)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0.2), (0.02, 0.3, 1)),
+            Step(Role.SUBSCRIBERS, (F.UNSUBSCRIBED, F.CHURN, F.STOP, F.STOP, F.CRASH, F.MOVED, None), (0, 1), (0.3, 1)),
+        ),
+        queue_samples=(4, 16, 48),
+    ),
+    Scenario(
+        "a burst meets a slow Redis",
+        (
+            Step(Role.ARCHIVES, (F.SLOW_REDIS,), (-0.5, 0), (1, 3)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0.5), (0.02, 0.3, 1)),
+            Step(Role.ARCHIVES, (*OUTAGES, *OUTAGES, F.CRASH, F.STOP, F.DELETED, None), (0, 1.5), (0.3, 3)),
+        ),
+        has_archive=(True,),
+        subscriber_counts=(0, 1, 1),
+        queue_samples=(LARGE_QUEUE,),
+    ),
+    Scenario(
+        "subscribers move during a reconnect",
+        (
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0.2), (0.3, 1)),
+            Step(Role.SUBSCRIBERS, (F.MOVED, F.MOVED, F.CHURN), (0, 0.6), (0.3, 1)),
+            Step(Role.PUBLISHERS, (F.OUTAGE, F.FLAPPING, F.MOVED), (0.1, 1), (0.02, 0.3, 1)),
+            Step(Role.PUBLISHERS, (F.LAG, None), (0, 0), (1, 2)),
+            Step(Role.PUBLISHING_NODES, (F.CRASH, F.STOP, None, None, None), (0.1, 1), (0.02, 0.3)),
+        ),
+        nodes=(2,),
+        publishers=(Kind.CLIENT,) * 5 + (Kind.SHOVEL,),
+        subscribers=(Kind.CLIENT,),
+    ),
+    Scenario(
+        "a burst meets subscriptions that come and go",
+        (
+            Step(Role.SUBSCRIBERS, (F.CHURN,), (-0.2, 0.2), (1, 2)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0.2), (0.3, 1, 1)),
+            Step(Role.SUBSCRIBERS, (F.LOSS, F.STOP, None, None), (0, 1), (0.3, 1)),
+            Step(Role.ARCHIVES, (F.DELETED, F.STOP), (0, 1), (0.02, 0.3)),
+        ),
+        has_archive=(False, False, True),
+    ),
+    Scenario(
+        "one receiver closes or leaves while the others lag",
+        (
+            Step(Role.SUBSCRIBERS, (F.UNREAD, F.UNREAD, F.LOSS), (-0.5, 0), (1, 3)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0.2), (1, 2)),
+            Step(Role.FIRST_RECEIVER, (F.STOP,), (0, 0.6), (0.02, 1)),
+            Step(Role.OTHER_SUBSCRIBERS, (F.UNSUBSCRIBED, F.CHURN, F.STOP), (0, 0.6), (0.3, 1)),
+        ),
+        subscribers=(Kind.CLIENT, Kind.DEVICE, Kind.DEVICE, Kind.DEVICE),
+        subscriber_counts=(1, 2, 2),
+        queue_samples=(16, LARGE_QUEUE),
+        has_multicast=(False, True),
+    ),
+    Scenario(
+        "a receiver is suspended while the others change",
+        (
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.OUTAGE, F.FREEZE, F.CRASH), (0, 0), (6, 6, 7, 12)),
+            Step(Role.PUBLISHERS, (F.BURST, F.BURST, None), (LEASE - 1, LEASE + 0.5), (0.02, 0.3, 1)),
+            Step(Role.OTHER_SUBSCRIBERS, (F.UNSUBSCRIBED, F.CHURN, F.CHURN, F.STOP, None), (3, LEASE + 1), (0.3, 2)),
+            Step(Role.PUBLISHERS, (F.OUTAGE, F.MOVED, None, None), (LEASE, LEASE + 1.5), (0.02, 0.3)),
+            Step(Role.PUBLISHERS, (F.LAG, None), (LEASE, LEASE), (2,)),
+            Step(Role.ARCHIVES, (F.SLOW_REDIS,), (LEASE - 1, LEASE), (3,)),
+        ),
+        has_archive=(False, False, True),
+        subscribers=(Kind.CLIENT, Kind.DEVICE, Kind.DEVICE),
+        subscriber_counts=(1, 2, 2, 3),
+        queue_samples=(16, LARGE_QUEUE, LARGE_QUEUE),
+        window_samples=(None,),
+        has_multicast=(False, True),
+    ),
+    Scenario(
+        "the window of a suspended receiver fills up",
+        (
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE,), (0, 0), (3, 7, 9)),
+            Step(Role.PUBLISHERS, (F.BURST, None), (-0.5, LEASE + 1), (0.3,)),
+            Step(Role.OTHER_SUBSCRIBERS, (F.UNSUBSCRIBED, F.CHURN), (LEASE - 2, LEASE + 1), (1, 2)),
+        ),
+        has_archive=(False, True),
+        subscriber_counts=(1, 2, 2),
+        queue_samples=(LARGE_QUEUE,),
+        window_samples=(SMALL_WINDOW, 4 * SMALL_WINDOW),
+        resume_periods=(6,),
+    ),
+    Scenario(
+        "two members of a group fall silent at different times",
+        (
+            Step(Role.OTHER_SUBSCRIBERS, (F.OUTAGE, F.OUTAGE, F.STOP), (-0.5, 1.5), (7, 9)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 1), (1,)),
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.CHURN, F.STOP), (0, 1.5), (1, 7)),
+        ),
+        publishers=(Kind.CLIENT,),
+        subscribers=(Kind.DEVICE,),
+        subscriber_counts=(2, 3),
+        queue_samples=(16, LARGE_QUEUE),
+        window_samples=(None, None, SMALL_WINDOW),
+        resume_periods=(6,),
+        has_multicast=(True,),
+    ),
+    Scenario(
+        "a receiver leaves or joins in the middle of a large sample",
+        (
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0), (0.3,)),
+            Step(Role.OTHER_SUBSCRIBERS, (F.UNREAD, F.UNREAD, F.STOP), (-0.5, 0.3), (1, 9)),
+            Step(Role.FIRST_RECEIVER, (F.LIMITED, None), (0, 0), (4,)),
+            Step(Role.FIRST_RECEIVER, (F.STOP,), (0.1, 0.5), (0.3, 1)),
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE, None), (1.5, 2.5), (7,)),
+        ),
+        nodes=(1,),
+        publishers=(Kind.CLIENT,),
+        subscribers=(Kind.DEVICE,),
+        subscriber_counts=(2,),
+        queue_samples=(4, 16),
+        window_samples=(SMALL_WINDOW,),
+        sample_bytes=((0, 0, 3000), (0, 6000)),
+        resume_periods=(6,),
+        has_multicast=(False, True),
+    ),
+    Scenario(
+        "a publisher gives up while its calls wait",
+        (
+            Step(Role.SUBSCRIBERS, (F.UNREAD, F.UNREAD, F.LOSS), (-1, 0), (1, 3)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0), (0.3,)),
+            Step(Role.PUBLISHERS, (F.CANCELLED, F.CLOSED, F.STOP), (0.15, 0.4), (0.02,)),
+        ),
+        publishers=(Kind.CLIENT, Kind.DEVICE),
+        queue_samples=(4, 16, LARGE_QUEUE),
+    ),
+    Scenario(
+        "Redis fails while a node's own publishers wait for its disk",
+        (
+            Step(Role.ARCHIVES, (F.SLOW_REDIS, F.SLOW_REDIS, None), (-0.5, 0), (0.6, 3)),
+            Step(Role.PUBLISHERS, (F.BURST, None), (0, 0.5), (0.3, 1)),
+            Step(Role.ARCHIVES, (*OUTAGES, F.DELETED), (0, 1.5), (0.02, 0.6, 1)),
+            Step(Role.ARCHIVES, (*OUTAGES, F.STOP, None, None), (1.5, 3), (0.02, 0.6)),
+        ),
+        nodes=(1, 1, 2),
+        has_archive=(True,),
+        subscriber_counts=(0, 0, 1),
+        queue_samples=(LARGE_QUEUE,),
+    ),
+)
