@@ -10,8 +10,8 @@ situations in which faults meet (`scenarios.py`). The ledger (`ledger.py`) check
 - No call or task fails with an undocumented error.
 
 UDP (`udp.py`), gRPC's channel (`grpc_channel.py`) and Redis (`redis.py`) are fakes. There is no TCP, and no peer of the
-last release. `planted_faults.py` has the mistakes that prove that the simulation can fail, and `branches.py` shows which
-of the confirming code it reaches.
+last release. `planted_faults.py` has the mistakes that prove that the simulation can fail, and `branches.py` shows
+which of the confirming code it reaches.
 
 `python -m support.conduit.simulation FIRST COUNT` runs many seeds. With a count of 1, it prints the log of the seed.
 """

@@ -92,7 +92,9 @@ async def _keep_archive(world, machine, node):
     overflow = pb.OVERFLOW_DROP_OLDEST if machine.drops_oldest else pb.OVERFLOW_UNSPECIFIED
     while True:
         await _retry(handler.create, pb.CreateSubscriptionRequest(name="archive", uri=VALUES, overflow=overflow))
+        world.ledger.deleting_nodes.discard(machine)
         await world.until(lambda: FaultKind.DELETED in faults)
+        world.ledger.deleting_nodes.add(machine)
         await _retry(handler.delete, pb.DeleteSubscriptionRequest(name="archive"))
         await world.until(lambda: FaultKind.DELETED not in faults)
 

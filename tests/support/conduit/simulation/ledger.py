@@ -31,6 +31,8 @@ class Ledger:
     def __init__(self, clock):
         self.violations = []
         self.calls = []
+        self.deleting_nodes = set()
+        """The nodes whose durable subscription was deleted. What still reaches them counts as deleted with it."""
         self._clock = clock
         self._sample_numbers = count(1)
         self._copies = defaultdict(Counter)
@@ -61,6 +63,8 @@ class Ledger:
                 call.end()
 
     def record_taken(self, subscription, samples, machine=None):
+        if machine in self.deleting_nodes:
+            self._stored.update(samples)
         for sample in samples:
             if call := self._calls_by_sample.get(sample):
                 self._copies[sample][subscription] += 1

@@ -61,6 +61,12 @@ class Scenario:
 SCENARIOS = (
     Scenario("unrelated faults", random_faults=(1, 2, 3, 4, 5), has_archive=(False, True)),
     Scenario(
+        "a connection breaks again and again",
+        (Step(Role.PUBLISHERS, (F.FLAPPING,), (-1, 0), (1, 3, 7)),),
+        has_archive=(False, True),
+        publishers=(Kind.CLIENT,),
+    ),
+    Scenario(
         "a burst meets a nearly full queue",
         (
             Step(Role.SUBSCRIBERS, (F.UNREAD,), (-1, 0), (1, 3)),
@@ -85,7 +91,7 @@ SCENARIOS = (
         (
             Step(Role.PUBLISHERS, (F.BURST,), (0, 0.2), (0.3, 1)),
             Step(Role.SUBSCRIBERS, (F.MOVED, F.MOVED, F.CHURN), (0, 0.6), (0.3, 1)),
-            Step(Role.PUBLISHERS, (F.OUTAGE, F.FLAPPING, F.MOVED), (0.1, 1), (0.02, 0.3, 1)),
+            Step(Role.PUBLISHERS, (F.OUTAGE, F.FLAPPING, F.FLAPPING, F.MOVED), (0.1, 1), (0.02, 0.3, 1)),
             Step(Role.PUBLISHERS, (F.LAG, None), (0, 0), (1, 2)),
             Step(Role.PUBLISHING_NODES, (F.CRASH, F.STOP, None, None, None), (0.1, 1), (0.02, 0.3)),
         ),
@@ -179,6 +185,18 @@ SCENARIOS = (
         sample_bytes=((0, 0, 3000), (0, 6000)),
         resume_periods=(6,),
         has_multicast=(False, True),
+    ),
+    Scenario(
+        "the durable subscription discards what a plain one takes",
+        (
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0), (1,)),
+            Step(Role.ARCHIVES, (F.DELETED,), (0.2, 0.8), (0.3, 1)),
+        ),
+        nodes=(2,),
+        has_archive=(True,),
+        publishers=(Kind.CLIENT, Kind.DEVICE),
+        queue_samples=(LARGE_QUEUE,),
+        window_samples=(None,),
     ),
     Scenario(
         "a publisher gives up while its calls wait",
