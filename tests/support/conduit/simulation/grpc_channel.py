@@ -79,6 +79,7 @@ class FakeCall:
     def __init__(self, network, client, method, request=None, timeout=None):
         self.client = client
         self.node = client.node
+        self._method = method
         self._network = network
         self._world = network.world
         self._requests = asyncio.Queue()
@@ -93,7 +94,7 @@ class FakeCall:
         network.calls[self] = None
         self._handling = server.spawn(self._handle(getattr(server.servicer, method), is_streaming=request is None))
         if request is not None:
-            self._transmit(self._requests.put_nowait, self._copy(request))
+            self._transmit(self._requests.put_nowait, self._copy(request), self._lag())
 
     async def write(self, request):
         if self._is_over:
@@ -146,6 +147,10 @@ class FakeCall:
         self._world.note_traffic(data)
         return message.FromString(data)
 
+    def _lag(self):
+        is_late = FaultKind.LAG in self._world.faults[self.client] and self._method == "DrainPublisher"
+        return self._world.loop.random.uniform(0, MAX_LAG) if is_late else 0
+
     def _transmit(self, arrive, item, lag=0):
         self._world.loop.call_later(self.client.round_trip / 2 + lag, arrive, item, context=Context())
 
@@ -153,10 +158,7 @@ class FakeCall:
         try:
             result = method(self._read_requests() if is_streaming else await self._requests.get(), FakeContext())
             if isawaitable(result):
-                response = self._copy(await result)
-                is_late = FaultKind.LAG in self._world.faults[self.client] and hasattr(response, "taken")
-                lag = self._world.loop.random.uniform(0, MAX_LAG) if is_late else 0
-                self._transmit(self._respond, response, lag)
+                self._transmit(self._respond, self._copy(await result), self._lag())
             else:
                 async with aclosing(result):
                     async for response in result:

@@ -32,7 +32,7 @@ class FaultKind(StrEnum):
     FLAPPING = auto()
     """The gRPC connection is reset whenever a batch has been written, before its outcome returns."""
     LAG = auto()
-    """The responses of `DrainPublisher` are late, and may arrive after those of later calls or a reconnect."""
+    """The messages of `DrainPublisher` are late, and may arrive after those of later calls or a reconnect."""
     CRASH = auto()
     STOP = auto()
     """The program ends normally, and starts again."""
