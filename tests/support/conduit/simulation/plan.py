@@ -1,5 +1,6 @@
 """Chooses the machines, the load and the faults of a seed."""
 
+from itertools import product
 from math import inf
 from random import Random
 
@@ -146,7 +147,7 @@ class Plan:
         if machine.node:  # A local subscriber has its samples before any mistake can matter.
             others = [node for node in self.nodes if node is not self.publishers[0].node]
             machine.node = choose([*self.nodes, *others, *others])
-        slow = choose(("unspecified", "end", "end", "drop", "hold"))
+        slow = choose(("unspecified", "unspecified", "end", "drop", "hold"))
         read_seconds = choose((0, 0.02)) if self._queue_samples < LARGE_QUEUE else 0
         pattern, has_callback = choose((ALL_URIS, VALUES)), kind is Kind.DEVICE and choose((False, True, True))
         machine.subscriber = Subscriber(self._queue_samples, slow, pattern, read_seconds, has_callback)
@@ -158,7 +159,7 @@ class Plan:
         flags = [(False,), (True,)] if is_shovel else [(False,), (True,), (False, True)]
         return Load(
             calls_per_second=choose((1, 2, 5)),
-            samples_per_call=choose(((1,), (1, 2, 5), (1, 1, 1, 1, 12))),
+            samples_per_call=choose(((1,), (2,), (1, 2, 5), (1, 1, 1, 1, 12))),
             sample_bytes=choose(self.scenario.sample_bytes),
             durable=choose([(True,), *flags]) if self.archives else (False,),
             skip_suspended=choose(flags),
@@ -172,11 +173,12 @@ class Plan:
 
     def _scenario_faults(self):
         random = self._random
-        for step in self.scenario.steps:
+        for start, step in product(self.scenario.rounds, self.scenario.steps):
             for machine in self._machines_of(step.role):
                 possible = (None, FaultKind.LIMITED, *self._possible_faults(machine))
                 if kind := random.choice([kind for kind in step.kinds if kind in possible] or [None]):
-                    yield Fault(kind, machine, WARM_SECONDS + random.uniform(*step.start), random.choice(step.seconds))
+                    at = WARM_SECONDS + start + random.uniform(*step.start)
+                    yield Fault(kind, machine, at, random.choice(step.seconds))
 
     def _machines_of(self, role):
         first_receiver = min(self._receivers, key=lambda peer: peer is self.publishers[0].peer)

@@ -40,10 +40,12 @@ class Step(NamedTuple):
 
 @dataclass(frozen=True)
 class Scenario:
-    """A plan picks one value from each tuple but `steps`."""
+    """A plan picks one value from each tuple but `steps` and `rounds`."""
 
     name: str
     steps: tuple[Step, ...] = ()
+    rounds: tuple[float, ...] = (0,)
+    """The times at which the steps begin. A later round meets the state that the earlier ones have left."""
     random_faults: tuple[int, ...] = (0, 0, 1)
     nodes: tuple[int, ...] = (1, 2, 2)
     has_archive: tuple[bool, ...] = (False,)
@@ -77,13 +79,17 @@ SCENARIOS = (
     ),
     Scenario(
         "a device is suspended and resumes while the others keep reading",
-        (Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.FREEZE), (0, 1), (7.5,)),),
+        (
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.FREEZE), (0, 0.5), (7.5,)),
+            Step(Role.FIRST_RECEIVER, (F.UNREAD,), (0, 0), (12,)),
+            Step(Role.OTHER_SUBSCRIBERS, (F.UNREAD, F.UNREAD, None), (2, 3), (7,)),
+        ),
         random_faults=(0,),
         nodes=(1,),
         has_archive=(False, True),
         publishers=(Kind.CLIENT, Kind.CLIENT, Kind.SHOVEL),
         subscriber_counts=(2, 3),
-        queue_samples=(LARGE_QUEUE,),
+        queue_samples=(4, 4, LARGE_QUEUE),
         window_samples=(None,),
         resume_periods=(6,),
         has_multicast=(False,),
@@ -122,19 +128,39 @@ SCENARIOS = (
         subscribers=(Kind.CLIENT,),
     ),
     Scenario(
-        "a subscriber moves away from a node that has missed samples",
+        "short attachments reuse their positions while the receiver misses samples",
         (
-            Step(Role.PUBLISHERS, (F.LAG, F.LAG, None), (-0.3, 0), (2,)),
-            Step(Role.FIRST_RECEIVER, (F.DEAF, F.DEAF, F.LOSS), (0, 0), (1, 3)),
-            Step(Role.PUBLISHERS, (F.BURST,), (0, 0), (1,)),
-            Step(Role.SUBSCRIBERS, (F.MOVED,), (0.2, 0.5), (0.3,)),
+            Step(Role.PUBLISHERS, (F.OUTAGE,), (0, 0.1), (0.02,)),
+            Step(Role.PUBLISHERS, (F.BURST,), (-0.2, 0.1), (0.3, 0.7)),
+            Step(Role.PUBLISHERS, (F.LAG, None), (0.1, 0.5), (0.5,)),
+            Step(Role.FIRST_RECEIVER, (F.DEAF, F.DEAF, None), (0, 0.6), (0.5,)),
+            Step(Role.SUBSCRIBERS, (F.MOVED, F.MOVED, F.CHURN, F.UNSUBSCRIBED), (-0.2, 0.5), (0.2,)),
         ),
+        rounds=(-3, -2, -1, 0, 1),
         nodes=(2,),
-        publishers=(Kind.CLIENT, Kind.CLIENT, Kind.DEVICE),
-        subscribers=(Kind.CLIENT,),
+        publishers=(Kind.CLIENT,),
+        subscribers=(Kind.CLIENT, Kind.CLIENT, Kind.DEVICE),
         subscriber_counts=(1,),
         queue_samples=(LARGE_QUEUE,),
         window_samples=(None,),
+        sample_bytes=((0,),),
+        has_multicast=(False,),
+    ),
+    Scenario(
+        "full queues on one node close one after another",
+        (
+            Step(Role.SUBSCRIBERS, (F.UNREAD, F.UNREAD, None), (-0.2, 0), (1,)),
+            Step(Role.PUBLISHERS, (F.BURST, F.BURST, None), (0, 0.2), (0.02,)),
+            Step(Role.SUBSCRIBERS, (F.UNSUBSCRIBED, F.UNSUBSCRIBED, None), (0.3, 0.7), (0.3,)),
+        ),
+        rounds=(-2, -0.5, 1),
+        random_faults=(0,),
+        subscribers=(Kind.CLIENT,),
+        subscriber_counts=(1, 2),
+        queue_samples=(16, 48),
+        window_samples=(None,),
+        sample_bytes=((0,),),
+        has_multicast=(False,),
     ),
     Scenario(
         "a burst meets subscriptions that come and go",
