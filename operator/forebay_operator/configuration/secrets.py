@@ -9,7 +9,6 @@ from functools import lru_cache
 from forebay.api import references
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import SecretReference
-from forebay.api.v1alpha1.spill import managed_durability
 from forebay.api.violations import Path
 from forebay_operator.body import Body
 from forebay_operator.valkey_secret import URL, valkey_name
@@ -65,12 +64,11 @@ def with_managed_url(spill: Body) -> Body:
     """Return a Spill's manifest in the form that is sent to service pods.
 
     If the operator runs the Spill's Valkey, `spec.managed` is replaced by a `urlFrom` that refers to the Valkey's
-    Secret. The pods then cannot tell that the server is managed, so its default durability is stated.
+    Secret.
     """
     spec = spill.get("spec")
     if not isinstance(spec, dict) or "managed" not in spec:
         return spill
     reference = {"name": valkey_name(spill["metadata"]["name"]), "key": URL}
     others = {name: value for name, value in spec.items() if name != "managed"}
-    others.setdefault("durability", managed_durability(spec.get("persistence")).value)
     return {**spill, "spec": {**others, "urlFrom": {"secretRef": reference}}}

@@ -423,9 +423,8 @@ class Node:
 
     def release(self, hold: Hold, now: float) -> None:
         """Record that a subscriber has stored its samples, and send the acknowledgements that waited for that."""
-        for peer, answer in self.reception.holds.release(hold):
-            if peer.connected:
-                self._outbox += self._dispatch.answers(peer, [answer], now)
+        for peer, answer in self.reception.release(hold):
+            self._outbox += self._dispatch.answers(peer, [answer], now)
 
     def shutdown(self) -> None:
         """Close all sessions. The next `housekeep` notifies the peers."""

@@ -80,6 +80,19 @@ async def test_only_the_confirmation_waits_for_the_disk(disk, start):
         assert await delivering == 1
 
 
+async def test_device_keeps_sending_while_its_samples_wait_for_the_disk(disk, start, outside):
+    press, _, _ = await start()
+    device = (await outside(press.locator)).publisher(URI)
+    await device.deliver([b"first"], durable=True)
+    with disk.stalled():
+        for _ in range(50):
+            await device.write([bytes(100)] * 100)
+        delivering = asyncio.create_task(device.deliver([b"last"], durable=True))
+        await eventually(lambda: press.service.node.durable.get("archive").log.samples >= 5001)
+        assert not delivering.done()
+    assert await delivering == 1
+
+
 @pytest.mark.usefixtures("any_server")
 async def test_samples_that_redis_loses_before_their_confirmation_are_stored_again(valkey, disk, start):
     press, client, publisher = await start()

@@ -11,6 +11,7 @@ from forebay.protocols.conduit.conduits.held_ranges import HeldRanges
 from forebay.protocols.conduit.conduits.settings import DEFAULT_REORDER_SAMPLES, GROWN_WINDOW_BYTES
 from forebay.protocols.conduit.wire.messages import (
     MAX_DISCARDED_RANGES,
+    MAX_HELD_RANGES,
     AckNack,
     BatchData,
     Declare,
@@ -99,6 +100,7 @@ class ReceiveConduit:
         "_seen",
         "_started",
         "_unreliable",
+        "acknowledged",
         "busy",
         "closed",
         "discarded",
@@ -123,6 +125,8 @@ class ReceiveConduit:
         is the minimum number of seconds before `answer` repeats a retransmission request.
         """
         self.busy = Lock()
+        self.acknowledged: Acknowledgement | None = None
+        """The latest acknowledgement that was sent, rather than withheld."""
         self.synched = False
         """Whether the sender's first sequence number is known, normally from its status message (SYNCH).
 
@@ -296,6 +300,22 @@ class ReceiveConduit:
             ack = AckNack(ack.conduit, (self.expected + end - self._accepted) & self.mask)
         offsets = tuple((first - end, stop - end) for first, stop in ranges[:MAX_DISCARDED_RANGES])
         return DiscardAck(ack, offsets, self.has_given_up)
+
+    def arrival_report(self, withheld: SelectiveAck) -> Acknowledgement | None:
+        """Return a message that reports the samples of a withheld acknowledgement as arrived, but not as delivered.
+
+        Without it, the sender would take the time for which a subscriber stores them for congestion or loss. It repeats
+        the latest acknowledgement, including its discards, because that may have been lost.
+        """
+        if (latest := self.acknowledged) is None:
+            return None
+        number = (latest.ack if isinstance(latest, DiscardAck) else latest).number
+        if (stored := self._numbers.distance(withheld.number, number)) < 0:
+            return None
+        later = [(stored + first, stored + stop) for first, stop in withheld.held[: MAX_HELD_RANGES - 1]]
+        announced = withheld.announced and stored + withheld.announced
+        report = withheld._replace(number=number, announced=announced, held=((0, stored), *later))
+        return latest._replace(ack=report) if isinstance(latest, DiscardAck) else report
 
     def _forget_discards(self, unacknowledged: int) -> None:
         """Stop reporting discarded samples whose acknowledgement the sender has already received.

@@ -7,7 +7,7 @@ from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, Protocol, cast
 
-from forebay.protocols.conduit.conduits.ack_holds import AckHolds
+from forebay.protocols.conduit.conduits.ack_holds import AckHolds, Hold
 from forebay.protocols.conduit.conduits.discards import Discard
 from forebay.protocols.conduit.conduits.reassembly import ReassemblyManager
 from forebay.protocols.conduit.conduits.receive import ReceiveConduit
@@ -32,6 +32,7 @@ from forebay.protocols.conduit.wire.messages import (
     Fragment,
     FragmentRun,
     Migrate,
+    SelectiveAck,
     WriteData,
 )
 from forebay.protocols.conduit.wire.runs import read_fragment_run, read_sample_run
@@ -42,7 +43,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.settings import NodeSettings
     from forebay.protocols.conduit.subscribers import Guard, Recipients
-    from forebay.protocols.conduit.wire.messages import Acknowledgement, NumberedMessage, SelectiveAck, Synch
+    from forebay.protocols.conduit.wire.messages import Acknowledgement, NumberedMessage, Synch
 
 
 class MessageSink(Protocol):
@@ -222,6 +223,14 @@ class ReceiveManager:
             answer for number, conduit in conduits for answer in self._answer(peer, number, conduit, now, asked=True)
         ]
 
+    def release(self, hold: Hold) -> list[tuple[Peer, Acknowledgement]]:
+        """Record that a subscriber has stored its samples, and return the acknowledgements that waited for that."""
+        due = [(peer, answer) for peer, answer in self.holds.release(hold) if peer.connected]
+        for peer, answer in due:
+            if conduit := self._conduits.get(peer, {}).get(answer.conduit):
+                conduit.acknowledged = answer
+        return due
+
     def housekeep(self, now: float) -> list[tuple[Peer, Acknowledgement]]:
         """Return the delayed retransmission requests that are now due."""
         self.reassembly.housekeep(now)
@@ -310,7 +319,11 @@ class ReceiveManager:
         if answer is None:
             return []
         complete = conduit.with_discards(answer) if conduit.discarded else answer
-        return [] if self.holds.withhold(peer, complete) else [complete]
+        if not self.holds.withhold(peer, complete):
+            conduit.acknowledged = complete
+            return [complete]
+        report = conduit.arrival_report(answer) if isinstance(answer, SelectiveAck) else None
+        return [] if report is None else [report]
 
     def _deliver(self, peer: Peer, conduit: ReceiveConduit, ready: Sequence[NumberedMessage], now: float) -> None:
         position = 0

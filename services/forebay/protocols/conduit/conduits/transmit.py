@@ -258,6 +258,11 @@ class TransmitConduit:
 
         No new reliable samples are sent meanwhile.
         """
+        self._arrived = self._awaited = first
+        """The sequence numbers up to which the peer's subscribers have the samples, and for which `lag` waits.
+
+        The former is ahead of the acknowledgements while a subscriber is storing samples.
+        """
         self._flush_at = inf
         """The time at which unsent samples must be sent even if they do not fill a datagram.
 
@@ -320,8 +325,11 @@ class TransmitConduit:
         """
         window = self.window
         position = window.sent - MAX_LEAD
-        if position <= window.base or self.suspended or self._paused or self._path.rtt.minimum >= NEARBY_RTT:
+        if position <= max(window.base, self._arrived):
             return None
+        if self.suspended or self._paused or self._path.rtt.minimum >= NEARBY_RTT:
+            return None
+        self._awaited = position
         return Obstacle(self.waiters, position)
 
     def eager_bytes(self, now: float) -> int:
@@ -595,6 +603,10 @@ class TransmitConduit:
 
     def _on_selective(self, number: int, message: SelectiveAck, now: float) -> None:
         self._paused = message.paused
+        if message.held and not (message.paused or message.held[0][0]):
+            before, self._arrived = self._arrived, max(self._arrived, number + message.held[0][1])
+            if before < self._awaited <= self._arrived:
+                self.waiters.wake(self._arrived)
         if self._flight.acknowledge(number, [(number + first, number + stop) for first, stop in message.held], now):
             self._polls.progressed(now)
         if message.announced:

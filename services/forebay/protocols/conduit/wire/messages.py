@@ -338,7 +338,8 @@ class SelectiveAck(NamedTuple):
     held: tuple[tuple[int, int], ...] = ()
     """The samples that the receiver has buffered, as ascending (start, end) ranges that exclude the end.
 
-    The values are offsets from the sequence number `number`.
+    The values are offsets from the sequence number `number`. Unless the sender is paused, a range from 0 has the
+    samples that a subscriber is storing.
     """
 
 

@@ -12,7 +12,7 @@ from forebay.protocols.conduit.wire.authentication import OVERHEAD
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.extras import Extra, Extras
 from forebay.protocols.conduit.wire.locators import Locator
-from forebay.protocols.conduit.wire.messages import Data, Fragment, Synch
+from forebay.protocols.conduit.wire.messages import Data, Fragment, SelectiveAck, Synch
 from support.conduit.simulated_network import Impairments, SimNet, numbered
 from support.conduit.wan import RID, pair, start, subscribe
 
@@ -133,9 +133,13 @@ def test_hold_of_a_subscriber_withholds_the_acknowledgement_of_a_batch():
             node.reception.holds.take(hold)
 
     receiver.hub.subscribe(RID, store)
-    assert len(receiver.receive(receiver.datagrams_of(samples))) == 1
+    first, rest = receiver.receive(receiver.datagrams_of(samples))
+    assert first == encoded(SelectiveAck(0, receiver.first + 1 & receiver.mask))
+    assert rest == encoded(SelectiveAck(0, receiver.first + 1 & receiver.mask, held=((0, 19),)))
     node.release(hold, receiver.net.now)
-    assert len(node.outgoing()) == 1
+    assert [each.datagram for each in node.outgoing()] == [
+        encoded(SelectiveAck(0, receiver.first + 20 & receiver.mask))
+    ]
 
 
 @pytest.mark.parametrize("is_guarded", [False, True])
