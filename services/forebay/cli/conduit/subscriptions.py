@@ -84,7 +84,7 @@ def _parse_limit(option: str, text: str) -> int | None:
     if not text:
         return None
     try:
-        size = parse_size(text)
+        size = 0 if text == "0" else parse_size(text)
     except ValueError as error:
         raise InputError(f"invalid {option}: {error}") from None
     if size > MAX_BYTES:
