@@ -133,7 +133,7 @@ def command(spill: Spill, managed: ManagedSpill) -> tuple[str, ...]:
         "dir": DATA,
         "port": str(VALKEY_PORT),
         "appendonly": "yes",
-        "appendfsync": str(spill.spec.effective_durability),
+        "appendfsync": spill.spec.managed_appendfsync,
         "save": "",
         "maxmemory": str(managed.memory),
         "maxmemory-policy": "noeviction",

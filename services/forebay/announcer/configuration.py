@@ -34,7 +34,7 @@ class Selection(BaseSelection[Announcer]):
     """The resources that configure one announcer: the Announcer, its Spill and its Forwarders."""
 
     durability: Durability | None = None
-    """The Spill's `effective_durability`; None without a valid Spill."""
+    """The Spill's `durability`; None if it is omitted, or without a valid Spill."""
     url: str = field(default="", repr=False)
     """Redis URL; empty if there is no Spill or its URL cannot be resolved."""
     forwarders: list[ForwarderSpec] = field(default_factory=list)
@@ -51,7 +51,7 @@ def select(document: ConfigDocument, identity: NamespacedName, managed_url: Mana
 
     def accept(resource: object) -> None:
         if isinstance(resource, Spill) and is_used(resource, selection.resource):
-            selection.durability = resource.spec.effective_durability
+            selection.durability = resource.spec.durability
             selection.url = spill_url(resource, document, managed_url)
         if isinstance(resource, Forwarder) and _parent(resource) == identity:
             (selection.paused if resource.spec.pause else selection.forwarders).append(forwarder_spec(resource))

@@ -66,9 +66,9 @@ class Selection(BaseSelection[ConduitNode]):
     It is also None while a key from `spec.authentication.keys` cannot be read.
     """
     durability: Durability | None = None
-    """The `effective_durability` of the node's Redis storage (its Spill resource).
+    """The `durability` of the node's Redis storage (its Spill resource).
 
-    It is also None if the node has no Spill, or if that resource is absent or cannot be parsed.
+    It is None if it is omitted, if the node has no Spill, or if that resource is absent or cannot be parsed.
     """
     url: str = field(default="", repr=False)
     """The URL of the node's Redis server. It is empty if the node has no Spill resource, or the URL cannot be resolved.
@@ -85,7 +85,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Cond
     def accept(resource: object) -> None:
         node = selection.resource
         if isinstance(resource, Spill) and is_used(resource, node):
-            selection.durability = resource.spec.effective_durability
+            selection.durability = resource.spec.durability
             selection.url = spill_url(resource, document, environment.managed_url)
         if resource is node and node is not None:
             selection.config = build_config(node, document, environment)

@@ -47,7 +47,7 @@ class EmbeddedValkeys:
         if managed is None:
             raise ValueError(f"Spill {spill.metadata.name} is not managed")
         name = f"{spill.metadata.namespace}.{spill.metadata.name}"
-        limits = {"maxmemory": str(managed.memory), "appendfsync": str(spill.spec.effective_durability)}
+        limits = {"maxmemory": str(managed.memory), "appendfsync": spill.spec.managed_appendfsync}
         if name not in self._servers:
             self._servers[name] = EmbeddedValkey(self._directory / name, limits)
         if self._servers[name].limits != limits:

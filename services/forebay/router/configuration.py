@@ -57,7 +57,7 @@ class Selection(BaseSelection[Router]):
     key: bytes = field(default=b"", repr=False)
     """Key that authenticates UDP links; empty if there is no UDP listener or the key is unusable."""
     durability: Durability | None = None
-    """The `effective_durability` of the Spill (Redis storage) that the router uses; None without a valid Spill."""
+    """The `durability` of the router's Spill (Redis storage); None if it is omitted, or without a valid Spill."""
     url: str = field(default="", repr=False)
     """Redis URL; empty if there is no Spill or its URL cannot be resolved."""
     links: list[LinkSettings] = field(default_factory=list)
@@ -77,7 +77,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Rout
     def accept(resource: object) -> None:
         router = selection.resource
         if isinstance(resource, Spill) and is_used(resource, router):
-            selection.durability = resource.spec.effective_durability
+            selection.durability = resource.spec.durability
             selection.url = spill_url(resource, document, environment.managed_url)
         if resource is router and router is not None:
             selection.key = _udp_key(router, document)

@@ -158,16 +158,10 @@ class SpillSpec(Model):
     """Retention period for the keys of a deleted service, after which a Job purges them. Only used in Kubernetes."""
 
     @property
-    def effective_durability(self) -> Durability | None:
-        """`durability` or its default. With None, only the confirmations of durable subscriptions wait for the disk."""
-        if self.durability is None and self.managed:
-            return managed_durability(self.persistence)
-        return self.durability
-
-
-def managed_durability(persistence: str | None) -> Durability:
-    """Return the default durability of a managed server, which is also its `appendfsync` setting."""
-    return Durability.EVERYSEC if persistence == Persistence.OPTIONAL else Durability.ALWAYS
+    def managed_appendfsync(self) -> str:
+        """The `appendfsync` setting of a managed server."""
+        default = Durability.EVERYSEC if self.persistence is Persistence.OPTIONAL else Durability.ALWAYS
+        return (self.durability or default).value
 
 
 class Spill(Resource):

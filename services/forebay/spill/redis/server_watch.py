@@ -79,7 +79,7 @@ async def _sync_warnings(server: RedisServer, *, has_log: bool) -> dict[str, str
     session = server.session()
     appendfsync = await session.appendfsync()
     but = f"spec.durability is always, but {server}"
-    otherwise = "or set spec.durability to everysec"
+    otherwise = "or remove spec.durability"
     if not has_log:
         return {UNVERIFIED_REASON: f"{but} has no append-only file: set appendonly to yes on the server, {otherwise}"}
     if appendfsync not in ("always", ""):

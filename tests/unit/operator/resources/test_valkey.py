@@ -1,6 +1,5 @@
 import pytest
 
-from forebay_operator.configuration.secrets import with_managed_url
 from forebay_operator.resources import valkey_objects
 from support.kube.operator_objects import (
     container,
@@ -100,10 +99,8 @@ def test_valkey_network_policy_admits_only_forebay_pods_in_the_namespace():
 
 
 @pytest.mark.parametrize(("spec", "expected"), [({}, "always"), ({"persistence": "optional"}, "everysec")])
-def test_server_and_services_agree_on_the_default_durability(spec, expected):
+def test_server_syncs_every_write_by_default(spec, expected):
     assert options(objects_of_valkey(resource("Spill", "main", managed={}, **spec)))["--appendfsync"] == expected
-    body = {"metadata": {"name": "main"}, "spec": {"managed": {}, **spec}}
-    assert with_managed_url(body)["spec"]["durability"] == expected
 
 
 @pytest.mark.parametrize(
