@@ -276,7 +276,7 @@ class MqttConnection(ClientProtocol):
             if size > MAX_CONTROL_BYTES:
                 raise MqttError(Reason.PACKET_TOO_LARGE, f"a packet has {size} bytes: send at most {MAX_CONTROL_BYTES}")
         elif problem := self._broker.size_problem(size + start - at):
-            if not self._context.settings.acknowledges_refused:
+            if not self._context.settings.acknowledges_refused(self._link.codec.version):
                 raise with_remedy(MqttError(Reason.PACKET_TOO_LARGE, f"a message is refused: {problem}"))
             if start <= len(data):
                 self._oversized = OversizedPacket(data[at], size + start - at, size)

@@ -100,7 +100,7 @@ def open_session(
         try:
             will = _checked_will(link, broker, key, publish, payload)
         except (MqttError, PermissionDeniedError) as error:
-            if not (settings.acknowledges_refused or is_bridge_state(publish.topic)):
+            if not (settings.tolerates_refused or is_bridge_state(publish.topic)):
                 raise
             link.client.refused(error.reason, f"the will is ignored: {MqttError.of(error)}")
     wanted = connect.properties.get(P.SESSION_EXPIRY, 0 if connect.clean or link.codec.version == 5 else FOREVER)

@@ -291,7 +291,7 @@ class Publishing:
         the connection, unless `drop` or the Store's settings allow the message to be discarded. `is_final` means that
         resending the message can never succeed.
         """
-        drop |= is_final and self._context.settings.acknowledges_refused
+        drop |= is_final and self._context.settings.acknowledges_refused(self._link.codec.version)
         if not (drop or (packet_id and self._link.codec.version == 5 and error.code != Reason.INVALID_TOPIC)):
             raise with_remedy(error) if is_final else error
         self._after_earlier(partial(self._send_refusal, PUBREC if qos == 2 else PUBACK, packet_id, error))
@@ -353,7 +353,8 @@ class Publishing:
         """
         error = MqttError(Reason.QUOTA_EXCEEDED, f"the message was refused: {refusal}", "MESSAGE_REFUSED")
         is_final = isinstance(refusal, TooLarge)
-        if not packet_id or self._link.codec.version == 5 or (is_final and self._context.settings.acknowledges_refused):
+        version = self._link.codec.version
+        if not packet_id or version == 5 or (is_final and self._context.settings.acknowledges_refused(version)):
             self._send_refusal(head, packet_id, error)
         else:
             self._link.finish(with_remedy(error) if is_final else error)

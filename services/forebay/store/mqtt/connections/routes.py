@@ -88,7 +88,8 @@ class Routes:
                     name for name in targets if name not in envelope.groups and (envelope.retain or name != MQTT_LOG)
                 )
         elif protocol_version < 5:
-            targets = (AllOrNoneIfItFits if self._context.settings.acknowledges_refused else AllOrNone)(targets)
+            is_acknowledged = self._context.settings.acknowledges_refused(protocol_version)
+            targets = (AllOrNoneIfItFits if is_acknowledged else AllOrNone)(targets)
         envelope.message.transient = bool(envelope.groups) and not targets
         envelope.is_plain = envelope.qos == 1 and bool(targets) and not envelope.retain
         envelope.targets = targets
