@@ -83,7 +83,7 @@ def test_retention_deletes_old_backups_and_no_other_object(s3, repository):
     [
         pytest.param(of_day(2).replace(b"message", b"massage"), BackupError, "did not read back", id="damaged"),
         pytest.param(of_day(1, b"other"), BackupError, "is not older", id="same time"),
-        pytest.param(of_day(2, origin=""), LocationError, "upgrade it", id="no origin"),
+        pytest.param(of_day(2, origin=""), LocationError, "does not identify its data", id="no origin"),
     ],
 )
 def test_failed_backup_leaves_the_location_unchanged(repository, data, error, message):

@@ -12,6 +12,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceServicer, add_OutfeedServiceServicer_to_server
 from forebay.runtime import NotFoundError, Resource
 from forebay.runtime.grpc.interceptor import as_status
+from support.common.eventually import eventually
 
 
 class ScriptedOutfeed(OutfeedServiceServicer):
@@ -28,6 +29,8 @@ class ScriptedOutfeed(OutfeedServiceServicer):
         """Clear to withhold verdicts."""
         self.open.set()
         self.streams = 0
+        self.may_fail = lambda: True
+        """A fault waits for this condition."""
 
     async def Offer(self, requests, context):  # noqa: N802
         self.streams += 1
@@ -37,6 +40,7 @@ class ScriptedOutfeed(OutfeedServiceServicer):
             seen += 1
             self.batches.append((request.first, len(request.articles)))
             if fault and seen > fault[0]:
+                await eventually(self.may_fail)
                 if fault[1]:
                     self.take(request)
                 if fault[2].code is not grpc.StatusCode.UNAVAILABLE:

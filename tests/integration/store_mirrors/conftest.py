@@ -8,8 +8,8 @@ from support.store.pods import StorePods
 
 
 @asynccontextmanager
-async def running(directory, **options):
-    pods = StorePods(directory)
+async def running(directory, spec=None, **options):
+    pods = StorePods(directory, **(spec or {}))
     pods.queue("orders")
     pods.queue("ranked", maxPriority=3, alwaysPersistent=False)
     try:
@@ -24,6 +24,13 @@ async def running(directory, **options):
 async def pods(tmp_path):
     """Three running, in-sync pods with the queues `orders` and `ranked`."""
     async with running(tmp_path) as pods:
+        yield pods
+
+
+@pytest.fixture
+async def confirming_alone(tmp_path):
+    """Pods whose primary confirms messages even while both mirrors are down."""
+    async with running(tmp_path, {"minInSyncReplicas": 1}) as pods:
         yield pods
 
 

@@ -117,7 +117,8 @@ async def test_killed_primary_rejoins_as_a_mirror_and_can_be_promoted_again(pods
     assert await bodies(await pods.wait_for_failover(second)) == numbered(100)
 
 
-async def test_primary_keeps_confirming_after_all_mirrors_die(pods):
+async def test_primary_keeps_confirming_after_all_mirrors_die(confirming_alone):
+    pods = confirming_alone
     for name, server in pods.pods.items():
         if name != pods.holder:
             await server.kill()
@@ -126,7 +127,8 @@ async def test_primary_keeps_confirming_after_all_mirrors_die(pods):
     assert pods.members == [pods.holder]
 
 
-async def test_out_of_sync_pod_becomes_primary_only_by_the_promote_command(pods):
+async def test_out_of_sync_pod_becomes_primary_only_by_the_promote_command(confirming_alone):
+    pods = confirming_alone
     first, (chosen, other) = pods.primary, pods.mirrors()
     async with insecure_channel(first.address) as channel:
         await publish(channel, "orders", numbered(3))

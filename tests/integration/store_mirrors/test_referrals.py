@@ -235,7 +235,9 @@ async def test_occasional_publishers_and_a_commit_leave_a_silent_primary(short_l
         assert (await plain.queue("orders")).status.messages == 3
 
 
-async def test_lost_watch_ends_no_stream_and_moves_to_another_mirror(pods, caplog):
+async def test_lost_watch_ends_no_stream_and_moves_to_another_mirror(confirming_alone, caplog):
+    pods = confirming_alone
+
     async def find_watched():
         return [pod for pod in pods.mirrors() if await open_watches(pod)]
 

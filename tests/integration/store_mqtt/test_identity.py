@@ -7,7 +7,7 @@ import pytest
 
 from integration.store_access.clients import SERVER_NAMES
 from integration.store_mqtt.calls import call, events, queued, wait_for_drops
-from integration.store_mqtt.clients import DISCONNECT, packet, string
+from integration.store_mqtt.clients import DISCONNECT, PUBACK, packet, string
 from support.common.certificate_authority import CertificateAuthority
 from support.common.ports import free_port
 
@@ -88,7 +88,7 @@ async def test_removed_permission_applies_to_a_stored_subscription(server, paho,
     assert paho("reader", persistent=True).payloads(1) == [b"public"]
     sender = raw()
     sender.publish("plant", b"x")
-    assert (sender.read(), await queued(server)) == (None, [])
+    assert (sender.read(), await queued(server)) == ((PUBACK, b"\0\1"), [])
 
 
 async def test_logins_are_checked_and_virtual_hosts_are_separate(server, paho):

@@ -171,6 +171,7 @@ async def test_client_that_never_acknowledges_costs_no_other_its_messages(server
 
 
 async def test_messages_before_a_bad_packet_are_acknowledged_and_those_after_it_are_ignored(server, raw):
+    await configure(server, keepRefusedMessages=False)
     client = raw()
     client.socket.sendall(b"".join(packet(0x32, string(topic) + b"\0\1x") for topic in ("plant", "#", "plant")))
     assert (client.read(), client.read(), await queued(server)) == ((PUBACK, b"\0\1"), None, [b"x"])

@@ -253,6 +253,7 @@ ADMINISTRATION = """
 """
 EXEMPT = {
     "it holds no messages": tuple(f"store {name}" for name in ADMINISTRATION.split()),
+    "it runs the jobs of a worker, which has its own rows": ("store.job_executor.JobExecutor",),
     "it is a single call, which is at most once": ("store get",),
     "its source keeps each message until the copy is stored": ("store replay",),
     "it is a single call, and the Store moves the messages": ("store resend",),

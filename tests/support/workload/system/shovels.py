@@ -38,7 +38,7 @@ class ToStore(FromTenant):
         self.publisher = AmqpClient
         await self.site.add_once("shovel", "Store", "office")
         await self.site.add_once("shovel", "StoreQueue", "ledger")
-        await self.add_source({"store": {"name": "office", "address": "sales.north"}})
+        await self.add_source({"store": {"name": "office", "exchange": "/::amq.topic", "address": "sales.north"}})
 
     async def consume(self) -> None:
         await self.receive(partial(GrpcClient, self.site, store="office"), "ledger", "ledger")

@@ -174,7 +174,7 @@ def test_the_simulation_reports_a_confirm_below_the_minimum(monkeypatch):
         _, publishing = await interrupt_step(world, 2)
         await publishing
 
-    monkeypatch.setattr(MinimumReplicas, "require", lambda *_: None)
+    monkeypatch.setattr(MinimumReplicas, "_evaluate", lambda *_: None)
     with pytest.raises(AssertionError, match="confirmed with fewer than 2 copies"):
         simulate(run, mirrors=1)
 
