@@ -29,6 +29,8 @@ RETRY_SECONDS = 0.25
 """Pause before a program attaches or subscribes again."""
 BURST_CALLS = 50, 90
 """The range of the number of calls in a burst. From 33 waiting calls on, a gRPC publisher shares confirmations."""
+BUNCH_CALLS = 1.5, 5, 20
+"""The average number of calls that start together in a burst, and so can share a request."""
 CHURN_SECONDS = 0.005, 0.05, 0.3
 """The times for which a subscription stays open, or closed, during `FaultKind.CHURN`."""
 LIMITED_SAMPLE = 2000
@@ -202,11 +204,12 @@ async def _make_bursts(world, machine, start_call):
     while True:
         await world.until(lambda: FaultKind.BURST in faults)
         calls = random.randint(*BURST_CALLS)
-        pause = faults[FaultKind.BURST].seconds / calls
+        bunch = random.choice(BUNCH_CALLS)
+        pause = faults[FaultKind.BURST].seconds * bunch / calls
         for _ in range(calls):
             start_call()
-            if random.random() < 0.7:
-                await asyncio.sleep(random.expovariate(0.7 / pause))
+            if random.random() < 1 / bunch:
+                await asyncio.sleep(random.expovariate(1 / pause))
         await world.until(lambda: FaultKind.BURST not in faults)
 
 
