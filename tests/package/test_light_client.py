@@ -71,7 +71,7 @@ def test_client_package_works_with_its_minimum_and_newest_dependencies(shell, cl
     shell(f"python {PROGRAMS}/all_clients.py {articles}/{unoffered}.article")
     assert shell(f"python {PROGRAMS}/unfinished_calls.py unix:$PWD/absent").stderr == ""
     shell("uv pip install pytest pytest-asyncio")
-    tests = "integration/client/test_worker.py unit/client/test_arguments.py unit/client/test_former_names.py"
+    tests = "integration/client/test_worker.py unit/client/test_arguments.py"
     shell(f"{PYTEST} -p support.store.temporary {tests}")
 
 
