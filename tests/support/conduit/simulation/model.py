@@ -41,6 +41,8 @@ class FaultKind(StrEnum):
     POWER_FAILURE = auto()
     """An outage after which Redis has only what was on its disk."""
     SLOW_REDIS = auto()
+    FLAKY_REDIS = auto()
+    """Some commands, and some replies, are lost with their connection."""
     UNSUBSCRIBED = auto()
     UNREAD = auto()
     """The program does not read its subscription."""

@@ -13,7 +13,7 @@ FAULT_SECONDS = (0.02, 0.3, 1, 3, 7, 12)
 """The longer ones outlast a lease, and then a short resume period."""
 WARM_SECONDS = 4
 """Time by which the sessions are open, and the first calls have returned."""
-REDIS_FAULTS = FaultKind.REDIS_OUTAGE, FaultKind.POWER_FAILURE, FaultKind.SLOW_REDIS
+REDIS_FAULTS = FaultKind.REDIS_OUTAGE, FaultKind.POWER_FAILURE, FaultKind.SLOW_REDIS, FaultKind.FLAKY_REDIS
 HARMLESS = {FaultKind.BURST, FaultKind.CANCELLED, FaultKind.UNREAD, FaultKind.DELETED, *REDIS_FAULTS}
 """The faults that end no session and no subscription of a device."""
 SILENCES = {FaultKind.OUTAGE, FaultKind.FREEZE}

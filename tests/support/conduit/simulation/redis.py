@@ -11,6 +11,7 @@ from support.spill.memory_timetable import MemoryTimetable
 
 LATENCY = 0.002
 SLOW_LATENCY = 0.5
+FLAKINESS = 0.15
 SYNC_SECONDS = 0.1
 SLOW_SYNC_SECONDS = 2.5
 
@@ -37,7 +38,7 @@ class FakeRedis(MemoryRedis):
     async def transmit(self):
         """Wait for a command or a reply. Raises `SpillUnavailableError` during an outage."""
         await asyncio.sleep(SLOW_LATENCY if self.is_slow else LATENCY)
-        if self.unavailable:
+        if self.unavailable or (FaultKind.FLAKY_REDIS in self._faults and self.world.loop.random.random() < FLAKINESS):
             raise SpillUnavailableError("the connection was lost")
 
 
