@@ -24,10 +24,10 @@ SECONDS = 2
 ROUNDS = 5
 SETTINGS = {
     "everysec": ("everysec", {"durability": "everysec"}),
-    "always": ("always", {"durability": "always"}),
+    "always": ("always", {}),
     "omitted": ("everysec", {}),
 }
-"""The server's `appendfsync`, and the Spill's fields."""
+"""The server's `appendfsync`, and the Spill's fields. The second is a managed Spill's default."""
 CASES = {"one call": (1, 1), "20 calls": (20, 1), "200 calls": (200, 1), "one call of 1,000": (1, 1000)}
 """The concurrent calls of the one publisher, and the samples in each."""
 
