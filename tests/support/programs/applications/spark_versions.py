@@ -39,7 +39,7 @@ def stream(spark):
 def has_server_dependencies(_):
     from importlib.util import find_spec
 
-    return any(map(find_spec, ("deltalake", "pydantic", "pandas")))
+    return any(map(find_spec, ("pydantic", "pandas")))
 
 
 with spark_session("versions", 1) as spark:
