@@ -130,7 +130,7 @@ async def test_durable_sub_reports_drops_although_no_sample_is_left(archive, att
 
 @pytest.mark.parametrize(
     ("name", "pattern", "problem"),
-    [("archiv", "/a", "there is no durable subscription 'archiv'"), ("archive", "/b", "is for /a, not /b")],
+    [("archives", "/a", "there is no durable subscription 'archives'"), ("archive", "/b", "is for /a, not /b")],
 )
 async def test_durable_sub_refuses_a_typing_error_and_creates_nothing(archive, name, pattern, problem):
     node, client = archive
