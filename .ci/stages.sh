@@ -21,23 +21,20 @@ record_time() { # elapsed cpu title
   printf '%7s %7s %7s  %s\n' "$SECONDS" "$@" | tee -a "$scratch/times"
 }
 
-background_jobs=()
-
-# Job control gives the command a process group, through which it can be stopped.
+# Job control gives the command a process group, through which it can be stopped. A job removes its file when it has
+# succeeded, because bash forgets the status of a finished job once another child gets the same process ID.
 background() {
+  local unfinished
+  unfinished=$(mktemp -p "$scratch" job.XXXXXX)
   set -m
-  { set +m; "$@"; } < /dev/null &
+  { set +m; "$@"; (($?)) || rm "$unfinished"; } < /dev/null &
   set +m
-  background_jobs+=($!)
 }
 
 # Waits for all background jobs. A failure is left to the summary.
 wait_for_background() {
-  local job
-  for job in "${background_jobs[@]}"; do
-    wait "$job" || echo "A background job has failed" >> "$scratch/failures"
-  done
-  background_jobs=()
+  wait
+  find "$scratch" -maxdepth 1 -name 'job.*' -delete -printf 'A background job has failed\n' >> "$scratch/failures"
 }
 
 # Waits for all background jobs, but ends the run as soon as a stage has failed.

@@ -70,3 +70,19 @@ def test_failed_stage_ends_the_run_while_another_is_running(tmp_path):
     """
     assert run("bash", "-c", script, "bash", tmp_path).returncode == 1
     assert (tmp_path / "failures").read_text() == "[broken]\n"
+
+
+@pytest.mark.external
+@pytest.mark.parametrize(("job", "failures"), [("true", ""), ("false", "A background job has failed\n")])
+def test_outcome_of_a_job_is_known_after_the_shell_has_forgotten_its_status(tmp_path, job, failures):
+    script = """
+        set -euo pipefail
+        scratch=$1
+        . .ci/stages.sh
+        background "$2"
+        wait
+        wait_for_background
+    """
+    (tmp_path / "failures").touch()
+    assert run("bash", "-c", script, "bash", tmp_path, job).returncode == 0
+    assert (tmp_path / "failures").read_text() == failures
