@@ -139,11 +139,11 @@ class OriginLog:
                 break
             if run.stop <= first or not (peer == LOCAL or peer in run.origin.peers):
                 continue
-            if not run.fragmented:
+            if run.fragmented:
+                yield run.origin, (run.position, run.position + 1)
+            else:
                 offset = run.position - run.first
                 yield run.origin, (offset + max(first, run.first), offset + min(stop, run.stop))
-            elif run.stop <= stop:
-                yield run.origin, (run.position, run.position + 1)
 
     def unacknowledged(self, peer: int, acked: int, publisher: Publisher) -> Iterator[tuple[Origin, Range]]:
         """Yield the ranges of a publisher's samples that a peer has not acknowledged, each with its `Origin`.
