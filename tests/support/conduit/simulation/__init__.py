@@ -4,7 +4,7 @@ A seed picks the machines, their round trips, their load and their faults (`plan
 situations in which faults meet (`scenarios.py`). The ledger (`ledger.py`) checks:
 
 - When a call returns, a subscription has taken each of its samples. If the call was durable, they are on disk.
-- A call waits for every device whose subscription and session last.
+- A call waits for every subscription that lasts, while its session does. It waits for a gateway even without one.
 - No subscription gets more copies of a sample than the number of attempts that the call returned.
 - Soon after the last fault and the backlog that it has left, all calls succeed within their timeouts.
 - No call or task fails with an undocumented error.

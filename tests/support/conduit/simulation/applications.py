@@ -150,11 +150,12 @@ async def run_shovel(world, process):
 
     try:
         while True:
-            call = world.ledger.begin(machine)
+            call = world.begin_call(machine)
             contents = [Message(body=sample).SerializeToString() for sample in call.samples]
             batch = [Envelope(content, "", Stream("source", ordered=True), 0, None) for content in contents]
             await sender.deliver(batch, partial(check_confirmed, call), give_up=False)
             call.has_succeeded = True
+            world.record_debts(call)
             await asyncio.sleep(1 / load.calls_per_second)
     finally:
         await sender.close()
@@ -175,7 +176,7 @@ async def _generate_load(world, process, deliver):
     async with asyncio.TaskGroup() as tasks:
 
         def start_call():
-            call = world.ledger.begin(machine)
+            call = world.begin_call(machine)
             task = tasks.create_task(deliver(call))
             running[task] = call
             task.add_done_callback(lambda _: running.pop(task).end())
@@ -239,7 +240,7 @@ async def _deliver(world, publisher, call):
     is_replayed = load.congestion == "spill" and call.publisher.node
     call.max_copies = attempts * (1 + len(plan.faults)) if is_replayed else attempts
     world.ledger.check_confirmed(call, call.samples)
-    world.ledger.check_awaited(call, plan.steady_subscribers(call))
+    world.record_debts(call)
 
 
 async def _oversize(world, machine, publisher):

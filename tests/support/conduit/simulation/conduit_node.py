@@ -48,6 +48,8 @@ async def run_node(world, process):
     node.spill_to(spill, "0", recovered)
     if machine.has_archive:
         process.spawn(_keep_archive(world, machine, node))
+    if machine.has_second_archive:
+        process.spawn(_create_archive(SubscriptionHandler(node), machine, "audit"))
     await process.stopping.wait()
     process.servicer = process.node = None
     node.withdraw_subscribers()
@@ -89,14 +91,18 @@ async def _raise_crash(tasks):
 
 async def _keep_archive(world, machine, node):
     handler, faults = SubscriptionHandler(node), world.faults[machine]
-    overflow = pb.OVERFLOW_DROP_OLDEST if machine.drops_oldest else pb.OVERFLOW_UNSPECIFIED
     while True:
-        await _retry(handler.create, pb.CreateSubscriptionRequest(name="archive", uri=VALUES, overflow=overflow))
+        await _create_archive(handler, machine, "archive")
         world.ledger.deleting_nodes.discard(machine)
         await world.until(lambda: FaultKind.DELETED in faults)
         world.ledger.deleting_nodes.add(machine)
         await _retry(handler.delete, pb.DeleteSubscriptionRequest(name="archive"))
         await world.until(lambda: FaultKind.DELETED not in faults)
+
+
+async def _create_archive(handler, machine, name):
+    overflow = pb.OVERFLOW_DROP_OLDEST if machine.drops_oldest else pb.OVERFLOW_UNSPECIFIED
+    await _retry(handler.create, pb.CreateSubscriptionRequest(name=name, uri=VALUES, overflow=overflow))
 
 
 async def _retry(method, request):

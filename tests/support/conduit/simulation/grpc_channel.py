@@ -12,6 +12,7 @@ from grpc.aio import EOF, AioRpcError, Metadata
 from forebay.runtime import ServiceError
 from forebay.runtime.grpc.cancellation import failed
 from forebay.runtime.grpc.status import DETAILS_KEY, to_status
+from support.conduit.simulation.loop import CLOCK_STEP
 from support.conduit.simulation.model import FaultKind
 from support.store.simulation.loop import PROCESS
 
@@ -87,6 +88,7 @@ class FakeCall:
         self._was_read = asyncio.Event()
         self._is_over = False
         self._handling = None
+        self._delayed_until = 0
         server = self._world.processes[client.node]
         if server.servicer is None or FaultKind.OUTAGE in self._world.faults[client]:
             self._transmit(self._respond, failed("Connection refused"))
@@ -151,6 +153,13 @@ class FakeCall:
         is_late = FaultKind.LAG in self._world.faults[self.client] and self._method == "DrainPublisher"
         return self._world.loop.random.uniform(0, MAX_LAG) if is_late else 0
 
+    def _stream_lag(self):
+        loop = self._world.loop
+        if self._method == "Publish" and FaultKind.STREAM_LAG in self._world.faults[self.client]:
+            self._delayed_until = max(self._delayed_until, loop.now + loop.random.uniform(0, MAX_LAG) ** 2 / MAX_LAG)
+        self._delayed_until += CLOCK_STEP  # Keeps the order.
+        return max(0, self._delayed_until - loop.now)
+
     def _transmit(self, arrive, item, lag=0):
         self._world.loop.call_later(self.client.round_trip / 2 + lag, arrive, item, context=Context())
 
@@ -162,12 +171,12 @@ class FakeCall:
             else:
                 async with aclosing(result):
                     async for response in result:
-                        self._transmit(self._respond, self._copy(response))
+                        self._transmit(self._respond, self._copy(response), self._stream_lag())
                         await self._until_room()
-                self._transmit(self._respond, EOF)
+                self._transmit(self._respond, EOF, self._stream_lag())
         except ServiceError as error:
             details = Metadata((DETAILS_KEY, to_status(error).SerializeToString()))
-            self._transmit(self._respond, AioRpcError(error.code, Metadata(), details, str(error)))
+            self._transmit(self._respond, AioRpcError(error.code, Metadata(), details, str(error)), self._stream_lag())
         finally:
             self._network.calls.pop(self, None)
 

@@ -4,9 +4,14 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass
 from itertools import count
 from math import inf
+from typing import NamedTuple
+
+from support.conduit.simulation.model import Wait
 
 STEADY_SECONDS = 2
 """A publisher has recovered once its calls have succeeded for this long."""
+NOTICE_SECONDS = 0.5
+"""Time in which a publisher learns that a subscription has ended. Until then, its successor can get the samples."""
 
 
 @dataclass
@@ -16,6 +21,8 @@ class Call:
     began: float
     durable: bool
     skip_suspended: bool
+    sender: object
+    """The process that had the publisher's conduit sessions when the call began."""
     has_succeeded: bool | None = None
     """None while it runs."""
     max_copies: float = inf
@@ -25,6 +32,14 @@ class Call:
 
     def __str__(self):
         return f"the call of {self.publisher.name} at {self.began:.3f} s"
+
+
+class Debt(NamedTuple):
+    """A confirmed call with samples that a subscription lacks. That is right if the subscription has ended."""
+
+    call: Call
+    had_to_wait: bool
+    """Whether the call had to wait for the subscription if that lasts. Otherwise, its session may have ended."""
 
 
 class Ledger:
@@ -38,21 +53,22 @@ class Ledger:
         self._copies = defaultdict(Counter)
         """How often each subscription has got each sample."""
         self._calls_by_sample = {}
-        self._receivers = defaultdict(set)
-        """The machines that have got each sample."""
         self._first_arrivals = {}
-        """When a machine first got a sample, by the publisher and that machine."""
+        self._known = defaultdict(dict)
+        """By a publisher and its sender, the subscriptions that they know, each with its machine and since when."""
+        self._debts = defaultdict(list)
         self._arrivals = []
         """For each copy since the last call of `has_progressed`, when its call began."""
         self._stored = set()
         self._buffered = defaultdict(set)
 
-    def begin(self, publisher):
+    def begin(self, publisher, sender):
         """Return a new call with unique samples."""
         load, choose = publisher.load, self._clock.random.choice
         numbers = [next(self._sample_numbers) for _ in range(choose(load.samples_per_call))]
         samples = [(b"%d" % number).ljust(choose(load.sample_bytes)) for number in numbers]
-        self.calls.append(Call(publisher, samples, self._clock.now, choose(load.durable), choose(load.skip_suspended)))
+        options = choose(load.durable), choose(load.skip_suspended)
+        self.calls.append(Call(publisher, samples, self._clock.now, *options, sender))
         self._calls_by_sample.update(dict.fromkeys(samples, self.calls[-1]))
         return self.calls[-1]
 
@@ -62,18 +78,19 @@ class Ledger:
             if call.publisher is publisher:
                 call.end()
 
-    def record_taken(self, subscription, samples, machine=None):
+    def record_taken(self, subscription, samples, machine):
         if machine in self.deleting_nodes:
             self._stored.update(samples)
         for sample in samples:
             if call := self._calls_by_sample.get(sample):
                 self._copies[sample][subscription] += 1
-                self._receivers[sample].add(machine)
-                self._first_arrivals.setdefault((call.publisher, machine), self._clock.now)
+                if call.began > self._first_arrivals.setdefault(subscription, self._clock.now) + NOTICE_SECONDS:
+                    self._known[call.publisher, call.sender].setdefault(subscription, (machine, self._clock.now))
                 self._arrivals.append(call.began)
+                self._check_debts(subscription, call, machine)
 
-    def record_stored(self, subscription, samples):
-        self.record_taken(subscription, samples)
+    def record_stored(self, subscription, samples, machine):
+        self.record_taken(subscription, samples, machine)
         self._stored.update(samples)
 
     def record_buffered(self, subscription, samples):
@@ -101,12 +118,26 @@ class Ledger:
                 if copies > call.max_copies:
                     self.report("more copies than attempts", f"{copies} of sample {int(sample)} in {call}")
 
-    def check_awaited(self, call, machines):
-        """Check that a confirmed call has waited for those of the machines that its publisher had reached before."""
-        for machine in machines:
-            is_known = self._first_arrivals.get((call.publisher, machine), inf) < call.began
-            if is_known and any(machine not in self._receivers[sample] for sample in call.samples):
-                self.report("confirmed, but not awaited", f"{machine.name} in {call}")
+    def record_debts(self, call, awaits):
+        """Note the subscriptions that a publisher knew before, and that lack samples of its confirmed call.
+
+        `awaits` takes a subscription and its machine, and returns how long the call has to wait for them.
+        """
+        for subscription, (machine, since) in self._known[call.publisher, call.sender].items():
+            if since < call.began and not all(self._copies[sample][subscription] for sample in call.samples):
+                wait = awaits(subscription, machine)
+                if wait is Wait.ALWAYS or (wait is Wait.DURING_SESSION and call.max_copies == 1):
+                    self._debts[subscription].append(Debt(call, wait is Wait.ALWAYS))
+
+    def _check_debts(self, subscription, arrived, machine):
+        """A sample that arrives later shows that the subscription has lasted.
+
+        If it is from a call that needed one attempt, it also shows that the session has lasted for that call.
+        """
+        debts = self._debts[subscription]
+        if broken := next((debt for debt in debts if debt.had_to_wait or debt.call is arrived), None):
+            self.report("confirmed, but not awaited", f"{machine.name} in {broken.call}")
+            debts.clear()
 
     def has_progressed(self, *, before):
         """Return whether a sample whose call began before a time has arrived since this was last asked."""

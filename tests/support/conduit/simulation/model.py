@@ -33,6 +33,8 @@ class FaultKind(StrEnum):
     """The gRPC connection is reset whenever a batch has been written, before its outcome returns."""
     LAG = auto()
     """The messages of `DrainPublisher` are late, and may arrive after those of later calls or a reconnect."""
+    STREAM_LAG = auto()
+    """The responses of the Publish stream are late, but stay in order."""
     CRASH = auto()
     STOP = auto()
     """The program ends normally, and starts again."""
@@ -66,6 +68,14 @@ class FaultKind(StrEnum):
     """The gRPC connection is reset, and the next one leads to the other node."""
     DELETED = auto()
     """The node's durable subscription is deleted, and then created again."""
+
+
+class Wait(StrEnum):
+    """How long a call has to wait for a subscription that lasts."""
+
+    ALWAYS = auto()
+    DURING_SESSION = auto()
+    NEVER = auto()
 
 
 @dataclass(frozen=True)
@@ -116,8 +126,10 @@ class Machine:
     subscriber: Subscriber | None = None
     has_archive: bool = False
     """Whether a node has a durable subscription."""
+    has_second_archive: bool = False
+    """Whether it has another one, which is never deleted."""
     drops_oldest: bool = False
-    """Whether that subscription drops samples instead of delaying their publishers."""
+    """Whether these subscriptions drop samples instead of delaying their publishers."""
     syncs_writes: bool = True
     """Whether the node's Redis syncs every write. Otherwise, the subscription has to wait for the disk."""
     is_in_group: bool = False

@@ -4,7 +4,18 @@ from itertools import product
 from math import inf
 from random import Random
 
-from support.conduit.simulation.model import ALL_URIS, NOISE, VALUES, Fault, FaultKind, Kind, Load, Machine, Subscriber
+from support.conduit.simulation.model import (
+    ALL_URIS,
+    NOISE,
+    VALUES,
+    Fault,
+    FaultKind,
+    Kind,
+    Load,
+    Machine,
+    Subscriber,
+    Wait,
+)
 from support.conduit.simulation.redis import SYNC_SECONDS
 from support.conduit.simulation.scenarios import LARGE_QUEUE, LEASE, SCENARIOS, Role
 
@@ -14,9 +25,12 @@ FAULT_SECONDS = (0.02, 0.3, 1, 3, 7, 12)
 WARM_SECONDS = 4
 """Time by which the sessions are open, and the first calls have returned."""
 REDIS_FAULTS = FaultKind.REDIS_OUTAGE, FaultKind.POWER_FAILURE, FaultKind.SLOW_REDIS, FaultKind.FLAKY_REDIS
-HARMLESS = {FaultKind.BURST, FaultKind.CANCELLED, FaultKind.UNREAD, FaultKind.DELETED, *REDIS_FAULTS}
-"""The faults that end no session and no subscription of a device."""
-SILENCES = {FaultKind.OUTAGE, FaultKind.FREEZE}
+SESSION_MARGIN = 3
+"""Seconds by which a peer can seem silent for longer than its fault lasts."""
+SILENCES = {FaultKind.OUTAGE, FaultKind.FREEZE, FaultKind.DEAF}
+RESTARTS = {FaultKind.CRASH, FaultKind.STOP}
+SESSION_FAULTS = {*SILENCES, FaultKind.LOSS, FaultKind.REVOKED, FaultKind.GRANTED}
+"""The faults that can suspend or end a session between two running programs."""
 
 
 class Plan:
@@ -66,9 +80,13 @@ class Plan:
     @property
     def has_bottleneck(self):
         """Whether a small window or queue limits the rate, so that concurrent calls can time out without a fault."""
+        return self._has_small_window or self._queue_samples < LARGE_QUEUE
+
+    @property
+    def _has_small_window(self):
         has_large_samples = any(any(machine.load.sample_bytes) for machine in self.publishers)
         fills_group_window = self._has_multicast and has_large_samples  # That window does not grow.
-        return bool(self.window_samples) or self._queue_samples < LARGE_QUEUE or fills_group_window
+        return bool(self.window_samples) or fills_group_window
 
     @property
     def longest_round_trip(self):
@@ -83,25 +101,28 @@ class Plan:
         syncs = 0 if all(node.syncs_writes for node in self.nodes) else 2
         return 0.3 + 2 * grpc_round_trip + 2 * self.longest_round_trip + syncs * SYNC_SECONDS
 
-    def steady_subscribers(self, call):
-        """Return the devices for which a call must wait, because their subscriptions and sessions last."""
-        publisher, load = call.publisher, call.publisher.load
-        if load.congestion != "block" or load.deadline or not self._keeps_sessions(publisher.peer, call):
-            return []
-        if any(fault.machine is publisher and fault.kind is FaultKind.MOVED for fault in self.faults):
-            return []
-        return [
-            device for device in self.subscribers if device.kind is Kind.DEVICE and self._keeps_sessions(device, call)
-        ]
-
-    def _keeps_sessions(self, machine, call):
-        faults = [fault for fault in self.faults if fault.machine is machine and fault.kind not in HARMLESS]
-        if not faults:
-            return True
-        # A suspended peer is skipped on request, and its session ends if its full window holds up the others.
-        is_awaited = not (call.skip_suspended or self.window_samples)
-        is_brief = faults[0].kind in SILENCES and faults[0].seconds < LEASE + self.resume_period - 3
-        return is_awaited and is_brief and sum(fault.kind not in HARMLESS for fault in self.faults) == 1
+    def wait_for(self, call, receiver, now, *, is_archive):
+        """Return how long a call that is confirmed now had to wait for a subscription on a peer."""
+        publisher = call.publisher
+        has_moved = any(fault.machine is publisher and fault.kind is FaultKind.MOVED for fault in self.faults)
+        if has_moved or (is_archive and receiver.drops_oldest):
+            return Wait.NEVER
+        ends = () if receiver is publisher.peer else (receiver, publisher.peer)
+        faults = [each for each in self.faults if each.machine in ends and each.kind in SESSION_FAULTS]
+        if any(fault.kind is FaultKind.REVOKED for fault in faults):
+            return Wait.NEVER
+        if is_archive and self.archives == [receiver]:  # A gateway is expected even without a session.
+            return Wait.ALWAYS
+        if is_archive and ends:  # It outlasts its node's process, which the session does not.
+            faults += [each for each in self.faults if each.machine is receiver and each.kind in RESTARTS]
+        silence = sum(fault.seconds if fault.kind in SILENCES else inf for fault in faults if fault.start < now)
+        if silence < LEASE - SESSION_MARGIN:
+            return Wait.ALWAYS
+        if call.skip_suspended:
+            return Wait.NEVER
+        # The session of a suspended peer ends early if its full window holds up the others.
+        resumes = not self._has_small_window and silence < LEASE + self.resume_period - SESSION_MARGIN
+        return Wait.ALWAYS if resumes else Wait.DURING_SESSION
 
     def _add(self, kind, round_trips=ROUND_TRIPS):
         number = len(self.machines) + 1
@@ -119,8 +140,9 @@ class Plan:
         return machine
 
     def _add_archives(self):
-        for node in self._random.choices(self.nodes, k=self._random.choice((1, 1, 2))):
+        for node in self._random.sample(self.nodes, self._random.choice((1, 1, len(self.nodes)))):
             node.has_archive = True
+            node.has_second_archive = self._random.random() < 0.3
             node.drops_oldest = self._random.random() < 0.15
             node.syncs_writes = self._random.random() < 0.4
 
@@ -154,12 +176,12 @@ class Plan:
 
     def _choose_load(self, publisher):
         choose = self._random.choice
-        congestion = choose(("block", "block", "block", "spill", "spill", "drop")) if self.window_samples else "block"
+        congestion = choose(self.scenario.congestions) if self.window_samples else "block"
         is_shovel = publisher.kind is Kind.SHOVEL
-        flags = [(False,), (True,)] if is_shovel else [(False,), (True,), (False, True)]
+        flags = [(False,), (True,)] if is_shovel else [(False,), (True,), *[(False, True)] * 4]
         return Load(
             calls_per_second=choose((1, 2, 5)),
-            samples_per_call=choose(((1,), (2,), (1, 2, 5), (1, 1, 1, 1, 12))),
+            samples_per_call=choose(((1,), (2,), (1, 2, 5), (1, 3, 4), (1, 1, 2, 3, 12))),
             sample_bytes=choose(self.scenario.sample_bytes),
             durable=choose([(True,), *flags]) if self.archives else (False,),
             skip_suspended=choose(flags),
@@ -187,6 +209,7 @@ class Plan:
             Role.PUBLISHING_NODES: [node for node in self.nodes if node in (each.node for each in self.publishers)],
             Role.SUBSCRIBERS: self.subscribers,
             Role.ARCHIVES: self.archives,
+            Role.FIRST_ARCHIVE: sorted(self.archives, key=lambda node: node is self.publishers[0].peer)[:1],
             Role.FIRST_RECEIVER: [first_receiver],
             Role.OTHER_SUBSCRIBERS: [machine for machine in self.subscribers if machine.peer is not first_receiver],
         }[role]
@@ -217,7 +240,7 @@ class Plan:
         if machine.has_archive:
             kinds += [FaultKind.DELETED]
         if machine.node and machine.load:
-            kinds += [FaultKind.FLAPPING, FaultKind.FLAPPING, FaultKind.LAG]
+            kinds += [FaultKind.FLAPPING, FaultKind.FLAPPING, FaultKind.LAG, FaultKind.STREAM_LAG]
         if machine.load and machine.kind is not Kind.SHOVEL:
             kinds += [FaultKind.BURST, FaultKind.CANCELLED]
         if machine.kind is Kind.CLIENT and machine.load:

@@ -22,6 +22,7 @@ class FakeRedis(MemoryRedis):
         self.lazy = True  # Copying the data at each write would be slow, and its spools lose nothing.
         self.timetables = {}
         self.world = world
+        self.node = node
         self.syncs_writes = node.syncs_writes
         self.restarts = 0
         self._faults = world.faults[node]
@@ -35,9 +36,13 @@ class FakeRedis(MemoryRedis):
     def is_slow(self):
         return FaultKind.SLOW_REDIS in self._faults
 
+    async def pause(self, seconds):
+        """Wait for up to `seconds`. The times vary, so that two subscriptions overtake each other."""
+        await asyncio.sleep(seconds * self.world.loop.random.uniform(0.3, 1))
+
     async def transmit(self):
         """Wait for a command or a reply. Raises `SpillUnavailableError` during an outage."""
-        await asyncio.sleep(SLOW_LATENCY if self.is_slow else LATENCY)
+        await self.pause(SLOW_LATENCY if self.is_slow else LATENCY)
         if self.unavailable or (FaultKind.FLAKY_REDIS in self._faults and self.world.loop.random.random() < FLAKINESS):
             raise SpillUnavailableError("the connection was lost")
 
@@ -93,7 +98,7 @@ class SubscriptionTable(MemoryTimetable):
         return partial(self._sync, self._connection, dict(self.rows))
 
     async def _sync(self, connection, rows):
-        await asyncio.sleep(SLOW_SYNC_SECONDS if self._redis.is_slow else SYNC_SECONDS)
+        await self._redis.pause(SLOW_SYNC_SECONDS if self._redis.is_slow else SYNC_SECONDS)
         await self._transmit(connection)
         self._write_to_disk(rows)
         await self._transmit(connection)
@@ -106,5 +111,5 @@ class SubscriptionTable(MemoryTimetable):
     def _write_to_disk(self, rows):
         for key, row in rows.items():
             if key != STATE_KEY and key not in self.rows_on_disk:
-                self._redis.world.ledger.record_stored(self, decode_delivery(row.value).samples)
+                self._redis.world.ledger.record_stored(self, decode_delivery(row.value).samples, self._redis.node)
         self.rows_on_disk.update(rows)

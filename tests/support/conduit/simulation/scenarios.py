@@ -22,6 +22,8 @@ class Role(Enum):
     PUBLISHING_NODES = auto()
     SUBSCRIBERS = auto()
     ARCHIVES = auto()
+    FIRST_ARCHIVE = auto()
+    """One node with a durable subscription, which is not the first publisher's own node if there is another."""
     FIRST_RECEIVER = auto()
     """A peer with a subscription, which is not the first publisher's own node if there is another."""
     OTHER_SUBSCRIBERS = auto()
@@ -55,6 +57,8 @@ class Scenario:
     """With many subscribers, one of them would always have a sample, and hide a false confirmation."""
     queue_samples: tuple[int, ...] = (4, LARGE_QUEUE, LARGE_QUEUE, LARGE_QUEUE)
     window_samples: tuple[int | None, ...] = (SMALL_WINDOW, None, None, None, None)
+    congestions: tuple[str, ...] = ("block", "block", "block", "spill", "spill", "drop")
+    """The policy of a publisher with a small window."""
     sample_bytes: tuple[tuple[int, ...], ...] = ((0,), (0,), (0, 0, 0, 0, 1500, 3000))
     resume_periods: tuple[int, ...] = (2, 2, 6)
     has_multicast: tuple[bool, ...] = (False, False, False, True)
@@ -121,7 +125,7 @@ SCENARIOS = (
             Step(Role.PUBLISHERS, (F.BURST,), (0, 0.2), (0.3, 1)),
             Step(Role.SUBSCRIBERS, (F.MOVED, F.MOVED, F.CHURN), (0, 0.6), (0.3, 1)),
             Step(Role.PUBLISHERS, (F.OUTAGE, F.FLAPPING, F.FLAPPING, F.MOVED), (0.1, 1), (0.02, 0.3, 1)),
-            Step(Role.PUBLISHERS, (F.LAG, None), (0, 0), (1, 2)),
+            Step(Role.PUBLISHERS, (F.LAG, F.STREAM_LAG, None), (0, 0), (1, 2)),
             Step(Role.PUBLISHING_NODES, (F.CRASH, F.STOP, None, None, None), (0.1, 1), (0.02, 0.3)),
         ),
         nodes=(2,),
@@ -134,7 +138,7 @@ SCENARIOS = (
             Step(Role.PUBLISHERS, (F.OUTAGE,), (0, 0.1), (0.02,)),
             Step(Role.PUBLISHING_NODES, (F.CRASH, None), (0, 0.05), (0.02,)),
             Step(Role.PUBLISHERS, (F.BURST,), (-0.2, 0.1), (0.3, 0.7)),
-            Step(Role.PUBLISHERS, (F.LAG, None), (0.1, 0.5), (0.5,)),
+            Step(Role.PUBLISHERS, (F.LAG, F.STREAM_LAG, None), (0.1, 0.5), (0.5,)),
             Step(Role.FIRST_RECEIVER, (F.DEAF, F.DEAF, None), (0, 0.6), (0.5,)),
             Step(Role.SUBSCRIBERS, (F.MOVED, F.MOVED, F.CHURN, F.UNSUBSCRIBED), (-0.2, 0.5), (0.2,)),
         ),
@@ -170,6 +174,7 @@ SCENARIOS = (
         (
             Step(Role.SUBSCRIBERS, (F.UNREAD, None, None), (-0.5, -0.4), (1.2,)),
             Step(Role.PUBLISHERS, (F.BURST,), (0, 0), (0.5,)),
+            Step(Role.PUBLISHERS, (F.LAG, F.STREAM_LAG, None, None), (0, 0.3), (0.5,)),
             Step(Role.SUBSCRIBERS, (F.UNSUBSCRIBED, F.UNSUBSCRIBED, F.CHURN, F.STOP), (0.1, 0.4), (0.8,)),
             Step(Role.ARCHIVES, (F.DELETED,), (0.1, 0.4), (0.8,)),
         ),
@@ -202,7 +207,7 @@ SCENARIOS = (
             Step(Role.PUBLISHERS, (F.BURST, F.BURST, None), (LEASE - 1, LEASE + 0.5), (0.02, 0.3, 1)),
             Step(Role.OTHER_SUBSCRIBERS, (F.UNSUBSCRIBED, F.CHURN, F.CHURN, F.STOP, None), (3, LEASE + 1), (0.3, 2)),
             Step(Role.PUBLISHERS, (F.OUTAGE, F.MOVED, None, None), (LEASE, LEASE + 1.5), (0.02, 0.3)),
-            Step(Role.PUBLISHERS, (F.LAG, None), (LEASE, LEASE), (2,)),
+            Step(Role.PUBLISHERS, (F.LAG, F.STREAM_LAG, None), (LEASE, LEASE), (2,)),
             Step(Role.ARCHIVES, (F.SLOW_REDIS,), (LEASE - 1, LEASE), (3,)),
         ),
         has_archive=(False, False, True),
@@ -211,6 +216,42 @@ SCENARIOS = (
         queue_samples=(16, LARGE_QUEUE, LARGE_QUEUE),
         window_samples=(None,),
         has_multicast=(False, True),
+    ),
+    Scenario(
+        "a gateway falls silent while the others take only some samples",
+        (
+            Step(Role.FIRST_ARCHIVE, (F.OUTAGE, F.OUTAGE, F.DEAF, F.FREEZE), (0, 0.2), (7, 7, 12)),
+            Step(Role.SUBSCRIBERS, (F.UNREAD, F.UNREAD, None), (0, 1), (3,)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 1), (0.3, 1)),
+            Step(Role.SUBSCRIBERS, (F.UNSUBSCRIBED, F.CHURN, None), (2, 3), (0.3, 9)),
+            Step(Role.ARCHIVES, (F.DELETED, None, None), (0.3, 1.5), (1, 9)),
+        ),
+        random_faults=(0,),
+        nodes=(2,),
+        has_archive=(True,),
+        publishers=(Kind.CLIENT, Kind.CLIENT, Kind.DEVICE),
+        subscribers=(Kind.DEVICE, Kind.DEVICE, Kind.CLIENT),
+        queue_samples=(16, 48),
+        window_samples=(None,),
+        sample_bytes=((0,),),
+        resume_periods=(6,),
+    ),
+    Scenario(
+        "one receiver is silent while another leaves in the middle of a batch",
+        (
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.OUTAGE, F.CRASH), (0, 0), (7, 12)),
+            Step(Role.OTHER_SUBSCRIBERS, (F.UNREAD,), (0, 0.3), (3,)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0.3, 0.5), (0.3, 1)),
+            Step(Role.OTHER_SUBSCRIBERS, (F.UNSUBSCRIBED, F.UNSUBSCRIBED, F.STOP), (1.5, 2.5), (1, 9, 9)),
+        ),
+        random_faults=(0,),
+        nodes=(1,),
+        publishers=(Kind.CLIENT,),
+        subscribers=(Kind.DEVICE,),
+        subscriber_counts=(2,),
+        queue_samples=(4, 16),
+        window_samples=(None,),
+        sample_bytes=((0,),),
     ),
     Scenario(
         "the window of a suspended receiver fills up",
@@ -258,6 +299,43 @@ SCENARIOS = (
         sample_bytes=((0, 0, 3000), (0, 6000)),
         resume_periods=(6,),
         has_multicast=(False, True),
+    ),
+    Scenario(
+        "a receiver falls silent while it waits for the end of a large sample to join the group",
+        (
+            Step(Role.OTHER_SUBSCRIBERS, (F.UNREAD,), (-3, -3), (14,)),
+            Step(Role.FIRST_RECEIVER, (F.STOP,), (2, 3), (0.02,)),
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE,), (4.5, 5), (7,)),
+            Step(Role.OTHER_SUBSCRIBERS, (F.OUTAGE,), (5.5, 6), (7,)),
+        ),
+        random_faults=(0,),
+        nodes=(1,),
+        publishers=(Kind.CLIENT,),
+        subscribers=(Kind.DEVICE,),
+        subscriber_counts=(2,),
+        queue_samples=(4,),
+        window_samples=(SMALL_WINDOW,),
+        congestions=("block",),
+        sample_bytes=((8000,),),
+        resume_periods=(6,),
+        has_multicast=(True,),
+    ),
+    Scenario(
+        "subscribers come and go while spilled batches leave their queue",
+        (
+            Step(Role.SUBSCRIBERS, (F.UNREAD, F.UNREAD, None), (-0.3, 0), (0.7,)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0, 0.1), (0.02, 0.3)),
+            Step(Role.SUBSCRIBERS, (F.CHURN, F.CHURN, F.UNSUBSCRIBED), (0.1, 0.8), (0.3, 1)),
+            Step(Role.ARCHIVES, (F.DELETED, F.SLOW_REDIS), (0, 0.8), (0.5,)),
+        ),
+        rounds=(-1, 2),
+        has_archive=(False, False, True),
+        publishers=(Kind.CLIENT, Kind.DEVICE),
+        subscriber_counts=(1, 1, 2),
+        queue_samples=(16, LARGE_QUEUE),
+        window_samples=(SMALL_WINDOW, 4 * SMALL_WINDOW),
+        congestions=("spill",),
+        sample_bytes=((0,),),
     ),
     Scenario(
         "the durable subscription discards what a plain one takes",

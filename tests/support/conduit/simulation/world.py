@@ -13,11 +13,11 @@ from support.conduit.simulation.conduit_node import admit_devices, run_node
 from support.conduit.simulation.grpc_channel import GrpcNetwork
 from support.conduit.simulation.ledger import Ledger
 from support.conduit.simulation.loop import SimulationLoop
-from support.conduit.simulation.model import Fault, FaultKind, Kind
+from support.conduit.simulation.model import Fault, FaultKind, Kind, Wait
 from support.conduit.simulation.patches import simulated
 from support.conduit.simulation.plan import Plan
 from support.conduit.simulation.process import Process
-from support.conduit.simulation.redis import FakeRedis
+from support.conduit.simulation.redis import FakeRedis, SubscriptionTable
 from support.conduit.simulation.scenarios import OUTAGES
 from support.conduit.simulation.udp import UdpNetwork
 
@@ -82,6 +82,22 @@ class World:
 
     def note_traffic(self, data):
         self._traffic_digest = crc32(data, crc32(self.loop.now.hex().encode(), self._traffic_digest))
+
+    def begin_call(self, publisher):
+        return self.ledger.begin(publisher, self.processes[publisher.peer])
+
+    def record_debts(self, call):
+        """Tell the ledger which subscriptions a confirmed call had to wait for."""
+
+        def awaits(subscription, machine):
+            is_archive = isinstance(subscription, SubscriptionTable)
+            if machine in self.ledger.deleting_nodes or (self.processes[machine].stopping.is_set() and not is_archive):
+                return Wait.NEVER
+            return self.plan.wait_for(call, machine, self.loop.now, is_archive=is_archive)
+
+        # A new process has yet to learn who subscribes.
+        if call.sender is self.processes[call.publisher.peer] and not call.sender.stopping.is_set():
+            self.ledger.record_debts(call, awaits)
 
     async def until(self, condition):
         """Wait until a condition on the current faults is true."""
