@@ -59,6 +59,8 @@ async def run_device(world, process):
         jobs = []
         if subscriber := machine.subscriber:
             callback = partial(_handle, world, machine) if subscriber.has_callback else None
+            if subscriber.has_twin:
+                jobs.append(_read_twin(node.subscribe(subscriber.pattern)))
             jobs.append(_subscribe(world, process, partial(node.subscribe, subscriber.pattern, callback)))
         if machine.load:
             publisher = _DevicePublisher(world, process, node)
@@ -123,7 +125,8 @@ async def _client_jobs(world, process, attachment):
         subscribe = partial(
             attachment.subscribe, subscriber.pattern, slow=slow, queued_samples=subscriber.queue_samples
         )
-        return [_subscribe(world, process, subscribe)]
+        twins = [await attachment.subscribe(subscriber.pattern, slow=pb.SLOW_DROP)] if subscriber.has_twin else []
+        return [*map(_read_twin, twins), _subscribe(world, process, subscribe)]
     load = machine.load
     congestion = pb.Congestion.Value(f"CONGESTION_{load.congestion.upper()}")
     publisher = await attachment.publisher(
@@ -279,6 +282,11 @@ async def _read(world, machine, subscription):
     with suppress(ResourceExhaustedError):  # Its queue has overflowed.
         async for delivery in subscription:
             await _handle(world, machine, delivery)
+
+
+async def _read_twin(subscription):
+    async for _ in subscription:
+        pass
 
 
 async def _handle(world, machine, _delivery):

@@ -23,6 +23,8 @@ class Call:
     skip_suspended: bool
     sender: object
     """The process that had the publisher's conduit sessions when the call began."""
+    had_clear_links: bool
+    """Whether no fault had delayed the announcements of subscriptions at that time."""
     has_succeeded: bool | None = None
     """None while it runs."""
     max_copies: float = inf
@@ -62,13 +64,13 @@ class Ledger:
         self._stored = set()
         self._buffered = defaultdict(set)
 
-    def begin(self, publisher, sender):
+    def begin(self, publisher, sender, has_clear_links):
         """Return a new call with unique samples."""
         load, choose = publisher.load, self._clock.random.choice
         numbers = [next(self._sample_numbers) for _ in range(choose(load.samples_per_call))]
         samples = [(b"%d" % number).ljust(choose(load.sample_bytes)) for number in numbers]
         options = choose(load.durable), choose(load.skip_suspended)
-        self.calls.append(Call(publisher, samples, self._clock.now, *options, sender))
+        self.calls.append(Call(publisher, samples, self._clock.now, *options, sender, has_clear_links))
         self._calls_by_sample.update(dict.fromkeys(samples, self.calls[-1]))
         return self.calls[-1]
 
@@ -84,7 +86,8 @@ class Ledger:
         for sample in samples:
             if call := self._calls_by_sample.get(sample):
                 self._copies[sample][subscription] += 1
-                if call.began > self._first_arrivals.setdefault(subscription, self._clock.now) + NOTICE_SECONDS:
+                first_arrival = self._first_arrivals.setdefault(subscription, self._clock.now)
+                if call.had_clear_links and call.began > first_arrival + NOTICE_SECONDS:
                     self._known[call.publisher, call.sender].setdefault(subscription, (machine, self._clock.now))
                 self._arrivals.append(call.began)
                 self._check_debts(subscription, call, machine)

@@ -111,6 +111,8 @@ class Subscriber:
     """The time that the program needs for each delivery."""
     has_callback: bool = False
     """Whether a device reads with a callback, for which its node waits when it closes."""
+    has_twin: bool = False
+    """Whether the program has an earlier subscription, which it always reads and never closes."""
 
 
 @dataclass(eq=False)

@@ -18,6 +18,16 @@ from support.store.simulation.loop import PROCESS
 
 TRANSPORT = "forebay.protocols.conduit.transport"
 SIMULATED_PACKAGES = ("forebay.protocols.conduit.", "forebay.conduit.", "forebay.client.conduit")
+SMALL_LIMITS = {
+    "forebay.client.conduit.publisher.UNSPILL_BATCH": 3,
+    "forebay.client.conduitservice.drain_calls.MAX_SEPARATE_CALLS": 2,
+    "forebay.conduit.durable.subscription.BATCH": 3,
+    "forebay.conduit.durable.subscription.BUFFER_SAMPLES": 24,
+    "forebay.conduit.streams.publish_stream.BATCHES_PER_TURN": 3,
+    "forebay.conduit.streams.publish_stream.MAX_UNSENT_OUTCOMES": 8,
+    "forebay.protocols.conduit.conduits.discards.MAX_RANGES": 4,
+    "forebay.protocols.conduit.conduits.receive.MAX_DISCARDED_RANGES": 2,
+}
 
 
 @contextmanager
@@ -42,6 +52,7 @@ def simulated(world):
         patch.object(SubscriberQueue, "put", _observed(SubscriberQueue.put, world.ledger)),
         patch.object(Subscription, "take", _observed(Subscription.take, world.ledger)),
         *_observed_archives(world.ledger),
+        *(patch(name, limit) for name, limit in SMALL_LIMITS.items() if world.plan.has_small_limits),
     ]
     with ExitStack() as stack:
         for replacement in patches:

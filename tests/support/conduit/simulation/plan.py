@@ -18,6 +18,7 @@ from support.conduit.simulation.model import (
 )
 from support.conduit.simulation.redis import SYNC_SECONDS
 from support.conduit.simulation.scenarios import LARGE_QUEUE, LEASE, SCENARIOS, Role
+from support.conduit.simulation.turns import Turns
 
 ROUND_TRIPS = (0.001, 0.02, 0.2, 0.6)
 FAULT_SECONDS = (0.02, 0.3, 1, 3, 7, 12)
@@ -38,20 +39,23 @@ class Plan:
 
     def __init__(self, seed):
         self._random = Random(seed)
-        choose = self._random.choice
-        self.scenario = scenario = SCENARIOS[seed % len(SCENARIOS)]
+        turn, number = divmod(seed, len(SCENARIOS))
+        self.scenario = scenario = SCENARIOS[number]
+        self._choose = choose = Turns(scenario.name, turn).choose
         self._has_multicast = choose(scenario.has_multicast)
         self.has_device_keys = not self._has_multicast and choose((False, True))
         self.resume_period = choose(scenario.resume_periods)
         self.window_samples = choose(scenario.window_samples)
         """The size of every transmit window, or None for the default."""
+        self.has_small_limits = choose((False, True))
+        """Whether the product's internal limits are so low that this little traffic reaches them."""
         self._queue_samples = choose(scenario.queue_samples)
         self.machines = []
         self.nodes = [self._add(Kind.NODE, ROUND_TRIPS[:3]) for _ in range(choose(scenario.nodes))]
         if choose(scenario.has_archive):
             self._add_archives()
         self._add_programs()
-        self._receivers = [*self.archives, *(machine.peer for machine in self.subscribers)]
+        self._receivers = [*self.archives, *(each.peer for each in self.subscribers if self._is_reached(each))]
         self._random.shuffle(self._receivers)
         self.faults = [*self._scenario_faults(), *self._random_faults()]
 
@@ -80,7 +84,8 @@ class Plan:
     @property
     def has_bottleneck(self):
         """Whether a small window or queue limits the rate, so that concurrent calls can time out without a fault."""
-        return self._has_small_window or self._queue_samples < LARGE_QUEUE
+        has_small_buffer = self.has_small_limits and bool(self.archives)
+        return self._has_small_window or has_small_buffer or self._queue_samples < LARGE_QUEUE
 
     @property
     def _has_small_window(self):
@@ -94,6 +99,10 @@ class Plan:
 
     def has_fault(self, kind):
         return any(fault.kind is kind for fault in self.faults)
+
+    def has_clear_links(self, now):
+        faults = (fault for fault in self.faults if fault.kind in SESSION_FAULTS)
+        return not any(fault.start <= now < fault.start + fault.seconds + SESSION_MARGIN for fault in faults)
 
     def call_seconds(self, publisher):
         """Return the most time that a call of a publisher needs without faults and bottlenecks."""
@@ -129,7 +138,7 @@ class Plan:
         if kind in (Kind.CLIENT, Kind.SHOVEL):
             # A confirmation that is sent too early shows only if it is faster than the samples.
             round_trips = (0.001, 0.001, *round_trips)
-        machine = Machine(kind, f"{kind}{number}", f"192.0.2.{number}", self._random.choice(round_trips))
+        machine = Machine(kind, f"{kind}{number}", f"192.0.2.{number}", self._choose(round_trips))
         if kind in (Kind.CLIENT, Kind.SHOVEL):
             machine.node = self._random.choice(self.nodes)
         else:
@@ -140,55 +149,64 @@ class Plan:
         return machine
 
     def _add_archives(self):
-        for node in self._random.sample(self.nodes, self._random.choice((1, 1, len(self.nodes)))):
+        choose = self._choose
+        for node in self._random.sample(self.nodes, choose((1, 1, len(self.nodes)))):
             node.has_archive = True
-            node.has_second_archive = self._random.random() < 0.3
-            node.drops_oldest = self._random.random() < 0.15
-            node.syncs_writes = self._random.random() < 0.4
+            node.has_second_archive = choose((False, False, True))
+            node.drops_oldest = choose((False,) * 6 + (True,))
+            node.syncs_writes = choose((False, False, False, True, True))
 
     def _add_programs(self):
-        choose, scenario = self._random.choice, self.scenario
+        choose, scenario = self._choose, self.scenario
         for _ in range(choose((1, 1, 2))):
             publisher = self._add(choose(scenario.publishers))
             publisher.load = self._choose_load(publisher)
         for _ in range(choose(scenario.subscriber_counts)):
-            self._add_subscriber(choose(scenario.subscribers))
-        # Devices are not peers of each other, and nodes do not forward samples.
+            self._add_subscriber(choose(scenario.subscribers) if self.publishers[0].node else Kind.CLIENT)
         reaches_devices = self.archives or any(machine.node for machine in self.subscribers)
         if not reaches_devices and any(device.load for device in self.devices):
             self._add_subscriber(Kind.CLIENT)
         for device in self.devices:
-            if device.load and self._random.random() < 0.4:
-                device.subscriber = Subscriber(self._queue_samples, "hold")
+            if device.load and choose(scenario.has_own_subscription):
+                device.subscriber = Subscriber(self._queue_samples, "hold", has_twin=choose(scenario.has_twin))
+        if all(scenario.has_own_subscription) and self.publishers[0].node:
+            self._add_subscriber(Kind.CLIENT).node = self.publishers[0].node
         if any(machine.load.has_noise for machine in self.publishers) and choose((False, True)):
             self._add(choose(scenario.subscribers)).subscriber = Subscriber(LARGE_QUEUE, "hold", NOISE)
 
+    def _is_reached(self, subscriber):
+        """Return whether the first publisher reaches it. Devices are not peers, and nodes do not forward samples."""
+        return bool(self.publishers[0].node or subscriber.node)
+
     def _add_subscriber(self, kind):
-        choose = self._random.choice
+        choose, scenario = self._choose, self.scenario
         machine = self._add(kind)
         if machine.node:  # A local subscriber has its samples before any mistake can matter.
-            others = [node for node in self.nodes if node is not self.publishers[0].node]
-            machine.node = choose([*self.nodes, *others, *others])
-        slow = choose(("unspecified", "unspecified", "end", "drop", "hold"))
+            used = [each.node for each in self.machines if each is not machine]
+            others = [node for node in self.nodes if node not in used]
+            machine.node = self._random.choice([*self.nodes, *others, *others, *others])
         read_seconds = choose((0, 0.02)) if self._queue_samples < LARGE_QUEUE else 0
         pattern, has_callback = choose((ALL_URIS, VALUES)), kind is Kind.DEVICE and choose((False, True, True))
-        machine.subscriber = Subscriber(self._queue_samples, slow, pattern, read_seconds, has_callback)
+        machine.subscriber = Subscriber(
+            self._queue_samples, choose(scenario.slow), pattern, read_seconds, has_callback, choose(scenario.has_twin)
+        )
+        return machine
 
     def _choose_load(self, publisher):
-        choose = self._random.choice
+        choose = self._choose
         congestion = choose(self.scenario.congestions) if self.window_samples else "block"
         is_shovel = publisher.kind is Kind.SHOVEL
-        flags = [(False,), (True,)] if is_shovel else [(False,), (True,), *[(False, True)] * 4]
+        flags = ((False,), (True,)) if is_shovel else ((False,), (True,), *[(False, True)] * 4)
         return Load(
-            calls_per_second=choose((1, 2, 5)),
+            calls_per_second=choose((2, 5, 5)),
             samples_per_call=choose(((1,), (2,), (1, 2, 5), (1, 3, 4), (1, 1, 2, 3, 12))),
             sample_bytes=choose(self.scenario.sample_bytes),
-            durable=choose([(True,), *flags]) if self.archives else (False,),
+            durable=choose(((True,), *flags)) if self.archives else (False,),
             skip_suspended=choose(flags),
             congestion=congestion,
             deadline=choose((0, 0.1, 0.3)) if self.window_samples and congestion == "block" else 0,
             merge=choose((False, False, True)),
-            timeout_factors=choose(((inf,), (inf,), (1.2,), (0.002, 0.02, 0.2, 1.2, inf, inf))),
+            timeout_factors=choose(((inf,), (inf,), (inf,), (1.2, inf), (0.002, 0.02, 0.2, 1.2, inf, inf))),
             switching=choose((False, True)),
             has_noise=not is_shovel and choose((False, False, True)),
         )
@@ -198,12 +216,12 @@ class Plan:
         for start, step in product(self.scenario.rounds, self.scenario.steps):
             for machine in self._machines_of(step.role):
                 possible = (None, FaultKind.LIMITED, *self._possible_faults(machine))
-                if kind := random.choice([kind for kind in step.kinds if kind in possible] or [None]):
+                if kind := self._choose(tuple(kind for kind in step.kinds if kind in possible) or (None,)):
                     at = WARM_SECONDS + start + random.uniform(*step.start)
-                    yield Fault(kind, machine, at, random.choice(step.seconds))
+                    yield Fault(kind, machine, at, self._choose(step.seconds))
 
     def _machines_of(self, role):
-        first_receiver = min(self._receivers, key=lambda peer: peer is self.publishers[0].peer)
+        first_receiver = min(self._receivers or self.nodes, key=lambda peer: peer is self.publishers[0].peer)
         return {
             Role.PUBLISHERS: self.publishers,
             Role.PUBLISHING_NODES: [node for node in self.nodes if node in (each.node for each in self.publishers)],
@@ -211,6 +229,7 @@ class Plan:
             Role.ARCHIVES: self.archives,
             Role.FIRST_ARCHIVE: sorted(self.archives, key=lambda node: node is self.publishers[0].peer)[:1],
             Role.FIRST_RECEIVER: [first_receiver],
+            Role.OWN_SUBSCRIBERS: [machine for machine in self.subscribers if machine.peer is self.publishers[0].peer],
             Role.OTHER_SUBSCRIBERS: [machine for machine in self.subscribers if machine.peer is not first_receiver],
         }[role]
 

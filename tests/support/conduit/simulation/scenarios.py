@@ -26,6 +26,8 @@ class Role(Enum):
     """One node with a durable subscription, which is not the first publisher's own node if there is another."""
     FIRST_RECEIVER = auto()
     """A peer with a subscription, which is not the first publisher's own node if there is another."""
+    OWN_SUBSCRIBERS = auto()
+    """The subscribers on the first publisher's own node."""
     OTHER_SUBSCRIBERS = auto()
     """The subscribers that are not on the first receiver."""
 
@@ -51,10 +53,14 @@ class Scenario:
     random_faults: tuple[int, ...] = (0, 0, 1)
     nodes: tuple[int, ...] = (1, 2, 2)
     has_archive: tuple[bool, ...] = (False,)
-    publishers: tuple[Kind, ...] = (Kind.CLIENT,) * 4 + (Kind.DEVICE,) * 2 + (Kind.SHOVEL,)
+    publishers: tuple[Kind, ...] = (Kind.CLIENT,) * 4 + (Kind.DEVICE,) * 3 + (Kind.SHOVEL,)
     subscribers: tuple[Kind, ...] = (Kind.CLIENT, Kind.DEVICE)
     subscriber_counts: tuple[int, ...] = (1, 1, 1, 2)
     """With many subscribers, one of them would always have a sample, and hide a false confirmation."""
+    has_twin: tuple[bool, ...] = (False,) * 6 + (True,)
+    has_own_subscription: tuple[bool, ...] = (False, False, True)
+    """Whether a publishing device subscribes too. If it is always true, a client subscribes on a publisher's node."""
+    slow: tuple[str, ...] = ("unspecified", "unspecified", "end", "drop", "hold")
     queue_samples: tuple[int, ...] = (4, LARGE_QUEUE, LARGE_QUEUE, LARGE_QUEUE)
     window_samples: tuple[int | None, ...] = (SMALL_WINDOW, None, None, None, None)
     congestions: tuple[str, ...] = ("block", "block", "block", "spill", "spill", "drop")
@@ -70,30 +76,36 @@ SCENARIOS = (
         "the only receiver is lost before and after a publisher's reconnects",
         (
             Step(Role.FIRST_RECEIVER, (F.CRASH, F.OUTAGE), (0, 0.5), (8,)),
-            Step(Role.PUBLISHERS, (F.FLAPPING, F.FLAPPING, F.OUTAGE, F.CLOSED), (11, 12), (0.3, 2)),
-            Step(Role.FIRST_RECEIVER, (F.CRASH, F.OUTAGE), (17, 18), (0.3, 8)),
+            Step(Role.PUBLISHERS, (F.BURST,), (0.5, 1), (0.3,)),
+            Step(Role.PUBLISHERS, (F.FLAPPING, F.OUTAGE, F.OUTAGE, F.CLOSED), (12, 13), (0.3, 2)),
+            Step(Role.FIRST_RECEIVER, (F.CRASH, F.OUTAGE), (17, 18), (8,)),
         ),
         random_faults=(0,),
-        has_archive=(False, False, False, True),
+        has_archive=(False, False, False, False, True),
+        publishers=(Kind.CLIENT, Kind.CLIENT, Kind.CLIENT, Kind.DEVICE, Kind.DEVICE),
         subscribers=(Kind.DEVICE,),
         subscriber_counts=(1,),
+        has_own_subscription=(False,),
         queue_samples=(LARGE_QUEUE,),
         window_samples=(None,),
         resume_periods=(2,),
     ),
     Scenario(
-        "a device is suspended and resumes while the others keep reading",
+        "a peer is suspended, and resumes while the publisher's own node has a full queue",
         (
             Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.FREEZE), (0, 0.5), (7.5,)),
-            Step(Role.FIRST_RECEIVER, (F.UNREAD,), (0, 0), (12,)),
-            Step(Role.OTHER_SUBSCRIBERS, (F.UNREAD, F.UNREAD, None), (2, 3), (7,)),
+            Step(Role.SUBSCRIBERS, (F.UNREAD,), (0, 0), (14,)),
+            Step(Role.OWN_SUBSCRIBERS, (F.UNREAD,), (-0.2, -0.1), (10,)),
         ),
         random_faults=(0,),
         nodes=(1,),
-        has_archive=(False, True),
-        publishers=(Kind.CLIENT, Kind.CLIENT, Kind.SHOVEL),
-        subscriber_counts=(2, 3),
-        queue_samples=(4, 4, LARGE_QUEUE),
+        has_archive=(False, False, True),
+        publishers=(Kind.CLIENT, Kind.CLIENT, Kind.CLIENT, Kind.DEVICE, Kind.DEVICE),
+        subscribers=(Kind.DEVICE,),
+        subscriber_counts=(1,),
+        has_own_subscription=(True,),
+        slow=("hold",),
+        queue_samples=(4,),
         window_samples=(None,),
         resume_periods=(6,),
         has_multicast=(False,),
@@ -161,9 +173,11 @@ SCENARIOS = (
         ),
         rounds=(-2, -0.5, 1),
         random_faults=(0,),
-        subscribers=(Kind.CLIENT,),
+        subscribers=(Kind.CLIENT, Kind.CLIENT, Kind.DEVICE),
         nodes=(1, 1, 2),
-        subscriber_counts=(1, 2, 3),
+        subscriber_counts=(1, 1, 1, 2, 3),
+        has_twin=(False, True, True),
+        slow=("unspecified", "hold", "hold", "end"),
         queue_samples=(4, 16),
         window_samples=(None,),
         sample_bytes=((0,),),
@@ -182,10 +196,12 @@ SCENARIOS = (
         random_faults=(0,),
         nodes=(2,),
         has_archive=(False, False, True),
-        subscriber_counts=(2,),
+        subscriber_counts=(1, 2, 2),
+        has_twin=(False,),
+        has_own_subscription=(False,),
         queue_samples=(16, LARGE_QUEUE),
         window_samples=(None,),
-        sample_bytes=((0,),),
+        sample_bytes=((0,), (0, 1500)),
     ),
     Scenario(
         "one receiver closes or leaves while the others lag",

@@ -84,7 +84,7 @@ class World:
         self._traffic_digest = crc32(data, crc32(self.loop.now.hex().encode(), self._traffic_digest))
 
     def begin_call(self, publisher):
-        return self.ledger.begin(publisher, self.processes[publisher.peer])
+        return self.ledger.begin(publisher, self.processes[publisher.peer], self.plan.has_clear_links(self.loop.now))
 
     def record_debts(self, call):
         """Tell the ledger which subscriptions a confirmed call had to wait for."""
@@ -108,6 +108,7 @@ class World:
         plan = self.plan
         self.log(plan.scenario.name)
         self.log(f"device keys: {plan.has_device_keys}, resume: {plan.resume_period} s, window: {plan.window_samples}")
+        self.log(f"small limits: {plan.has_small_limits}")
         for machine in plan.machines:
             self.log(f"{machine}, using {machine.node.name}" if machine.node else machine)
             self._start(machine)
