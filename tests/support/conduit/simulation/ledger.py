@@ -91,6 +91,8 @@ class Ledger:
                     self._known[call.publisher, call.sender].setdefault(subscription, (machine, self._clock.now))
                 self._arrivals.append(call.began)
                 self._check_debts(subscription, call, machine)
+            else:  # Other samples delay the calls too, and are only published until the last fault ends.
+                self._arrivals.append(0)
 
     def record_stored(self, subscription, samples, machine):
         self.record_taken(subscription, samples, machine)

@@ -204,7 +204,7 @@ class Plan:
             durable=choose(((True,), *flags)) if self.archives else (False,),
             skip_suspended=choose(flags),
             congestion=congestion,
-            deadline=choose((0, 0.1, 0.3)) if self.window_samples and congestion == "block" else 0,
+            deadline=choose(self.scenario.deadlines) if self.window_samples and congestion == "block" else 0,
             merge=choose((False, False, True)),
             timeout_factors=choose(((inf,), (inf,), (inf,), (1.2, inf), (0.002, 0.02, 0.2, 1.2, inf, inf))),
             switching=choose((False, True)),

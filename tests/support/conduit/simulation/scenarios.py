@@ -65,6 +65,7 @@ class Scenario:
     window_samples: tuple[int | None, ...] = (SMALL_WINDOW, None, None, None, None)
     congestions: tuple[str, ...] = ("block", "block", "block", "spill", "spill", "drop")
     """The policy of a publisher with a small window."""
+    deadlines: tuple[float, ...] = (0, 0.1, 0.3)
     sample_bytes: tuple[tuple[int, ...], ...] = ((0,), (0,), (0, 0, 0, 0, 1500, 3000))
     resume_periods: tuple[int, ...] = (2, 2, 6)
     has_multicast: tuple[bool, ...] = (False, False, False, True)
@@ -91,11 +92,12 @@ SCENARIOS = (
         resume_periods=(2,),
     ),
     Scenario(
-        "a peer is suspended, and resumes while the publisher's own node has a full queue",
+        "a peer is suspended and resumes, first while the publisher's own node has a full queue, and then without",
         (
             Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.FREEZE), (0, 0.5), (7.5,)),
             Step(Role.SUBSCRIBERS, (F.UNREAD,), (0, 0), (14,)),
             Step(Role.OWN_SUBSCRIBERS, (F.UNREAD,), (-0.2, -0.1), (10,)),
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.FREEZE), (18, 18), (7.5,)),
         ),
         random_faults=(0,),
         nodes=(1,),
@@ -143,6 +145,21 @@ SCENARIOS = (
         nodes=(2,),
         publishers=(Kind.CLIENT,) * 5 + (Kind.SHOVEL,),
         subscribers=(Kind.CLIENT,),
+    ),
+    Scenario(
+        "a node or a connection ends while the results of sent batches are late",
+        (
+            Step(Role.PUBLISHERS, (F.STREAM_LAG, F.STREAM_LAG, F.LAG), (0, 0), (1.5,)),
+            Step(Role.PUBLISHING_NODES, (F.CRASH, F.CRASH, F.STOP, None), (1, 1.5), (0.02, 0.3)),
+            Step(Role.PUBLISHERS, (F.OUTAGE, None, None), (1, 1.5), (0.02,)),
+        ),
+        rounds=(-1, 4, 9),
+        random_faults=(0,),
+        has_archive=(False, False, True),
+        publishers=(Kind.CLIENT,),
+        subscribers=(Kind.DEVICE, Kind.DEVICE, Kind.CLIENT),
+        queue_samples=(LARGE_QUEUE,),
+        window_samples=(None,),
     ),
     Scenario(
         "short attachments reuse their positions while the receiver misses samples",
@@ -332,6 +349,7 @@ SCENARIOS = (
         queue_samples=(4,),
         window_samples=(SMALL_WINDOW,),
         congestions=("block",),
+        deadlines=(0,),
         sample_bytes=((8000,),),
         resume_periods=(6,),
         has_multicast=(True,),
@@ -378,15 +396,18 @@ SCENARIOS = (
     Scenario(
         "Redis fails while a node's own publishers wait for its disk",
         (
-            Step(Role.ARCHIVES, (F.SLOW_REDIS, F.SLOW_REDIS, None), (-0.5, 0), (0.6, 3)),
-            Step(Role.PUBLISHERS, (F.BURST, None), (0, 0.5), (0.3, 1)),
-            Step(Role.ARCHIVES, (*OUTAGES, F.DELETED), (0, 1.5), (0.02, 0.6, 1)),
-            Step(Role.ARCHIVES, (*OUTAGES, F.STOP, None, None), (1.5, 3), (0.02, 0.6)),
-            Step(Role.ARCHIVES, (F.FLAKY_REDIS,), (3, 3), (10,)),
+            Step(Role.ARCHIVES, (F.SLOW_REDIS, F.SLOW_REDIS, None), (-0.5, 0), (0.6, 4, 4)),
+            Step(Role.PUBLISHERS, (F.BURST, None), (0, 0.5), (1, 3)),
+            Step(Role.ARCHIVES, (*OUTAGES, F.DELETED, None, None), (0, 1.5), (0.02, 0.6)),
+            Step(Role.ARCHIVES, (*OUTAGES, F.POWER_FAILURE, F.POWER_FAILURE, F.STOP), (2, 3.5), (0.02, 0.6)),
+            Step(Role.ARCHIVES, (F.FLAKY_REDIS, None), (4, 4), (3,)),
         ),
+        rounds=(-1, 5, 11),
         nodes=(1, 1, 2),
         has_archive=(True,),
-        subscriber_counts=(0, 1, 2),
+        subscriber_counts=(0, 0, 1, 2),
         queue_samples=(LARGE_QUEUE,),
+        window_samples=(None,),
+        sample_bytes=((0,),),
     ),
 )
