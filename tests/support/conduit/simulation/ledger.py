@@ -56,8 +56,8 @@ class Ledger:
         """How often each subscription has got each sample."""
         self._calls_by_sample = {}
         self._first_arrivals = {}
-        self._known = defaultdict(dict)
-        """By a publisher and its sender, the subscriptions that they know, each with its machine and since when."""
+        self._proofs = defaultdict(lambda: defaultdict(list))
+        """By a publisher and its sender, the arrivals that show that they know a subscription and its machine."""
         self._debts = defaultdict(list)
         self._arrivals = []
         """For each copy since the last call of `has_progressed`, when its call began."""
@@ -88,7 +88,7 @@ class Ledger:
                 self._copies[sample][subscription] += 1
                 first_arrival = self._first_arrivals.setdefault(subscription, self._clock.now)
                 if call.had_clear_links and call.began > first_arrival + NOTICE_SECONDS:
-                    self._known[call.publisher, call.sender].setdefault(subscription, (machine, self._clock.now))
+                    self._proofs[call.publisher, call.sender][subscription, machine].append((self._clock.now, call))
                 self._arrivals.append(call.began)
                 self._check_debts(subscription, call, machine)
             else:  # Other samples delay the calls too, and are only published until the last fault ends.
@@ -126,11 +126,14 @@ class Ledger:
     def record_debts(self, call, awaits):
         """Note the subscriptions that a publisher knew before, and that lack samples of its confirmed call.
 
-        `awaits` takes a subscription and its machine, and returns how long the call has to wait for them.
+        `awaits` returns how long the call has to wait. It takes a subscription, its machine, and the latest time at
+        which the publisher is known to have had a session with that.
         """
-        for subscription, (machine, since) in self._known[call.publisher, call.sender].items():
-            if since < call.began and not all(self._copies[sample][subscription] for sample in call.samples):
-                wait = awaits(subscription, machine)
+        for (subscription, machine), proofs in self._proofs[call.publisher, call.sender].items():
+            if all(self._copies[sample][subscription] for sample in call.samples):
+                continue
+            if earlier := [proof.began for arrival, proof in proofs if arrival < call.began]:
+                wait = awaits(subscription, machine, max(earlier))
                 if wait is Wait.ALWAYS or (wait is Wait.DURING_SESSION and call.max_copies == 1):
                     self._debts[subscription].append(Debt(call, wait is Wait.ALWAYS))
 

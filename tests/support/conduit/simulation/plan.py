@@ -110,8 +110,12 @@ class Plan:
         syncs = 0 if all(node.syncs_writes for node in self.nodes) else 2
         return 0.3 + 2 * grpc_round_trip + 2 * self.longest_round_trip + syncs * SYNC_SECONDS
 
-    def wait_for(self, call, receiver, now, *, is_archive):
-        """Return how long a call that is confirmed now had to wait for a subscription on a peer."""
+    def wait_for(self, call, receiver, period, *, is_archive):
+        """Return how long a call had to wait for a subscription on a peer.
+
+        The period lasts from a time at which the peer got samples until the call's confirmation.
+        """
+        since, now = period
         publisher = call.publisher
         has_moved = any(fault.machine is publisher and fault.kind is FaultKind.MOVED for fault in self.faults)
         if has_moved or (is_archive and receiver.drops_oldest):
@@ -124,6 +128,8 @@ class Plan:
             return Wait.ALWAYS
         if is_archive and ends:  # It outlasts its node's process, which the session does not.
             faults += [each for each in self.faults if each.machine is receiver and each.kind in RESTARTS]
+        if not receiver.is_in_group:  # A member of the group gets samples also without a session.
+            faults = [each for each in faults if each.start + each.seconds > since or each.kind in RESTARTS]
         silence = sum(fault.seconds if fault.kind in SILENCES else inf for fault in faults if fault.start < now)
         if silence < LEASE - SESSION_MARGIN:
             return Wait.ALWAYS

@@ -396,10 +396,10 @@ SCENARIOS = (
     Scenario(
         "Redis fails while a node's own publishers wait for its disk",
         (
-            Step(Role.ARCHIVES, (F.SLOW_REDIS, F.SLOW_REDIS, None), (-0.5, 0), (0.6, 4, 4)),
-            Step(Role.PUBLISHERS, (F.BURST, None), (0, 0.5), (1, 3)),
+            Step(Role.ARCHIVES, (F.SLOW_REDIS, F.SLOW_REDIS, None), (-0.5, 0), (0.6, 1.5, 4)),
+            Step(Role.PUBLISHERS, (F.BURST,), (1, 1.5), (1, 2, 2)),
             Step(Role.ARCHIVES, (*OUTAGES, F.DELETED, None, None), (0, 1.5), (0.02, 0.6)),
-            Step(Role.ARCHIVES, (*OUTAGES, F.POWER_FAILURE, F.POWER_FAILURE, F.STOP), (2, 3.5), (0.02, 0.6)),
+            Step(Role.ARCHIVES, (*OUTAGES, F.POWER_FAILURE, F.POWER_FAILURE, F.STOP), (2.2, 3), (0.02, 0.6)),
             Step(Role.ARCHIVES, (F.FLAKY_REDIS, None), (4, 4), (3,)),
         ),
         rounds=(-1, 5, 11),

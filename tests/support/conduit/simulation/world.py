@@ -89,11 +89,11 @@ class World:
     def record_debts(self, call):
         """Tell the ledger which subscriptions a confirmed call had to wait for."""
 
-        def awaits(subscription, machine):
+        def awaits(subscription, machine, since):
             is_archive = isinstance(subscription, SubscriptionTable)
             if machine in self.ledger.deleting_nodes or (self.processes[machine].stopping.is_set() and not is_archive):
                 return Wait.NEVER
-            return self.plan.wait_for(call, machine, self.loop.now, is_archive=is_archive)
+            return self.plan.wait_for(call, machine, (since, self.loop.now), is_archive=is_archive)
 
         # A new process has yet to learn who subscribes.
         if call.sender is self.processes[call.publisher.peer] and not call.sender.stopping.is_set():
