@@ -258,11 +258,11 @@ async def _subscribe(world, process, subscribe):
     faults, choose = world.faults[process.machine], world.loop.random.choice
 
     async def until_closing():
-        await world.until(lambda: FaultKind.UNSUBSCRIBED in faults or FaultKind.CHURN in faults)
+        await world.until(lambda: faults.keys() & {FaultKind.UNSUBSCRIBED, FaultKind.CHURN, FaultKind.LEFT})
         if FaultKind.CHURN in faults:
             await asyncio.sleep(choose(CHURN_SECONDS))
 
-    while True:
+    while FaultKind.LEFT not in faults:
         await world.until(lambda: FaultKind.UNSUBSCRIBED not in faults)
         with suppress(*DISCONNECTED):
             subscription = await _result_of(subscribe())

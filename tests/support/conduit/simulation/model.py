@@ -46,6 +46,8 @@ class FaultKind(StrEnum):
     FLAKY_REDIS = auto()
     """Some commands, and some replies, are lost with their connection."""
     UNSUBSCRIBED = auto()
+    LEFT = auto()
+    """The program closes one of its two subscriptions for good."""
     UNREAD = auto()
     """The program does not read its subscription."""
     REVOKED = auto()

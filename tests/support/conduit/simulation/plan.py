@@ -175,7 +175,7 @@ class Plan:
         for device in self.devices:
             if device.load and choose(scenario.has_own_subscription):
                 device.subscriber = Subscriber(self._queue_samples, "hold", has_twin=choose(scenario.has_twin))
-        if all(scenario.has_own_subscription) and self.publishers[0].node:
+        if self.publishers[0].node and choose(scenario.has_own_subscription):
             self._add_subscriber(Kind.CLIENT).node = self.publishers[0].node
         if any(machine.load.has_noise for machine in self.publishers) and choose((False, True)):
             self._add(choose(scenario.subscribers)).subscriber = Subscriber(LARGE_QUEUE, "hold", NOISE)
@@ -204,8 +204,8 @@ class Plan:
         is_shovel = publisher.kind is Kind.SHOVEL
         flags = ((False,), (True,)) if is_shovel else ((False,), (True,), *[(False, True)] * 4)
         return Load(
-            calls_per_second=choose((2, 5, 5)),
-            samples_per_call=choose(((1,), (2,), (1, 2, 5), (1, 3, 4), (1, 1, 2, 3, 12))),
+            calls_per_second=choose(self.scenario.calls_per_second),
+            samples_per_call=choose(self.scenario.samples_per_call),
             sample_bytes=choose(self.scenario.sample_bytes),
             durable=choose(((True,), *flags)) if self.archives else (False,),
             skip_suspended=choose(flags),
@@ -214,7 +214,7 @@ class Plan:
             merge=choose((False, False, True)),
             timeout_factors=choose(((inf,), (inf,), (inf,), (1.2, inf), (0.002, 0.02, 0.2, 1.2, inf, inf))),
             switching=choose((False, True)),
-            has_noise=not is_shovel and choose((False, False, True)),
+            has_noise=not is_shovel and choose(self.scenario.has_noise),
         )
 
     def _scenario_faults(self):
@@ -272,6 +272,7 @@ class Plan:
             kinds += [FaultKind.OVERSIZED]
         if machine.subscriber:
             kinds += [FaultKind.UNSUBSCRIBED, FaultKind.UNREAD, FaultKind.CHURN]
+            kinds += [FaultKind.LEFT] * machine.subscriber.has_twin
         if machine.kind is Kind.DEVICE:
             kinds += [FaultKind.GRANTED] * self.has_device_keys + [FaultKind.CLOSED] * bool(machine.load)
         return kinds

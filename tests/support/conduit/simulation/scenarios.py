@@ -58,14 +58,17 @@ class Scenario:
     subscriber_counts: tuple[int, ...] = (1, 1, 1, 2)
     """With many subscribers, one of them would always have a sample, and hide a false confirmation."""
     has_twin: tuple[bool, ...] = (False,) * 6 + (True,)
-    has_own_subscription: tuple[bool, ...] = (False, False, True)
-    """Whether a publishing device subscribes too. If it is always true, a client subscribes on a publisher's node."""
+    has_own_subscription: tuple[bool, ...] = (False, False, False, False, True)
+    """Whether there is a subscription on a publisher's own node, in addition to the others."""
     slow: tuple[str, ...] = ("unspecified", "unspecified", "end", "drop", "hold")
     queue_samples: tuple[int, ...] = (4, LARGE_QUEUE, LARGE_QUEUE, LARGE_QUEUE)
     window_samples: tuple[int | None, ...] = (SMALL_WINDOW, None, None, None, None)
     congestions: tuple[str, ...] = ("block", "block", "block", "spill", "spill", "drop")
     """The policy of a publisher with a small window."""
     deadlines: tuple[float, ...] = (0, 0.1, 0.3)
+    calls_per_second: tuple[int, ...] = (2, 5, 5)
+    samples_per_call: tuple[tuple[int, ...], ...] = ((1,), (2,), (1, 2, 5), (1, 3, 4), (1, 1, 2, 3, 12))
+    has_noise: tuple[bool, ...] = (False, False, True)
     sample_bytes: tuple[tuple[int, ...], ...] = ((0,), (0,), (0, 0, 0, 0, 1500, 3000))
     resume_periods: tuple[int, ...] = (2, 2, 6)
     has_multicast: tuple[bool, ...] = (False, False, False, True)
@@ -186,7 +189,7 @@ SCENARIOS = (
         (
             Step(Role.SUBSCRIBERS, (F.UNREAD, F.UNREAD, None), (-0.2, 0), (1,)),
             Step(Role.PUBLISHERS, (F.BURST, F.BURST, None), (0, 0.2), (0.02,)),
-            Step(Role.SUBSCRIBERS, (F.UNSUBSCRIBED, F.UNSUBSCRIBED, None), (0.3, 0.7), (0.3,)),
+            Step(Role.SUBSCRIBERS, (F.UNSUBSCRIBED, F.UNSUBSCRIBED, F.LEFT, None), (0.3, 0.7), (0.3,)),
         ),
         rounds=(-2, -0.5, 1),
         random_faults=(0,),
@@ -300,6 +303,26 @@ SCENARIOS = (
         resume_periods=(6,),
     ),
     Scenario(
+        "writes of two publishers wait for a full window until they expire or the session ends",
+        (
+            Step(Role.FIRST_RECEIVER, (F.OUTAGE, F.CRASH), (0, 0), (1, 8, 8)),
+            Step(Role.PUBLISHERS, (F.BURST, None, None), (-0.5, 1), (0.3,)),
+        ),
+        rounds=(0, 12),
+        random_faults=(0,),
+        nodes=(1,),
+        subscribers=(Kind.DEVICE,),
+        subscriber_counts=(1,),
+        has_own_subscription=(False, True),
+        queue_samples=(LARGE_QUEUE,),
+        window_samples=(SMALL_WINDOW,),
+        congestions=("block",),
+        deadlines=(0, 0.3),
+        has_noise=(True,),
+        sample_bytes=((0,),),
+        resume_periods=(2,),
+    ),
+    Scenario(
         "several receivers fall silent at different times",
         (
             Step(Role.OTHER_SUBSCRIBERS, (F.OUTAGE, F.OUTAGE, F.STOP), (-0.5, 1.5), (7, 9)),
@@ -350,6 +373,9 @@ SCENARIOS = (
         window_samples=(SMALL_WINDOW,),
         congestions=("block",),
         deadlines=(0,),
+        calls_per_second=(2,),
+        samples_per_call=((1,),),
+        has_noise=(False,),
         sample_bytes=((8000,),),
         resume_periods=(6,),
         has_multicast=(True,),
@@ -372,14 +398,17 @@ SCENARIOS = (
         sample_bytes=((0,),),
     ),
     Scenario(
-        "the durable subscription discards what a plain one takes",
+        "a durable subscription is deleted and created again, beside a plain one or alone",
         (
             Step(Role.PUBLISHERS, (F.BURST,), (0, 0), (1,)),
-            Step(Role.ARCHIVES, (F.DELETED,), (0.2, 0.8), (0.3, 1)),
+            Step(Role.ARCHIVES, (F.DELETED,), (0.2, 0.6), (0.02, 0.3, 1)),
+            Step(Role.ARCHIVES, (F.LOSS, None), (0, 0), (1.5,)),
         ),
+        rounds=(-1, 2, 5),
         nodes=(2,),
         has_archive=(True,),
         publishers=(Kind.CLIENT, Kind.DEVICE),
+        subscriber_counts=(0, 1),
         queue_samples=(LARGE_QUEUE,),
         window_samples=(None,),
     ),

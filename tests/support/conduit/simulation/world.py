@@ -143,6 +143,8 @@ class World:
         self.log(f"begin: {fault}")
         current[fault.kind] = fault
         self._apply(fault)
+        if fault.kind is FaultKind.LEFT:
+            return
         if fault.kind in PROCESS_FAULTS:
             await self._interrupt_process(fault)
         else:
