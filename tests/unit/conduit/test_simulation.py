@@ -10,15 +10,15 @@ from support.conduit.simulation.world import simulate
 SEEDS = 500
 SEEDS_PER_TEST = 50
 PLANTED_FAULTS = {
-    planted_faults.loss_does_not_void_an_attempt: 10,
-    planted_faults.several_resends_count_as_one: 68,
-    planted_faults.repetition_skips_the_first_untaken_sample: 1,
-    planted_faults.repetition_is_not_counted: 5,
-    planted_faults.discards_are_ignored: 7,
-    planted_faults.any_subscriber_confirms_a_durable_call: 82,
-    planted_faults.suspended_peer_counts_as_having_acknowledged: 35,
-    planted_faults.confirmation_in_the_stream_covers_later_batches: 2,
-    planted_faults.peer_is_acknowledged_before_redis_has_its_samples: 1,
+    planted_faults.loss_does_not_void_an_attempt: 0,
+    planted_faults.several_resends_count_as_one: 69,
+    planted_faults.repetition_skips_the_first_untaken_sample: 0,
+    planted_faults.repetition_is_not_counted: 0,
+    planted_faults.discards_are_ignored: 14,
+    planted_faults.any_subscriber_confirms_a_durable_call: 14,
+    planted_faults.suspended_peer_counts_as_having_acknowledged: 0,
+    planted_faults.confirmation_in_the_stream_covers_later_batches: 9,
+    planted_faults.peer_is_acknowledged_before_redis_has_its_samples: 0,
     planted_faults.client_is_confirmed_before_redis_has_its_samples: 0,
 }
 """Each fault with the seed to try first. If the timing of the product changes, another seed may have to catch it."""
