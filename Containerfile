@@ -1,8 +1,8 @@
 # The image of the operator and of all services, and that of the Spark jobs:
 #   docker build -f Containerfile --target service -t forebay .
 #   docker build -f Containerfile --target spark -t forebay-spark .
-# BASE is any image with glibc and Python 3.11 or later as `python3`; only the build stage needs its venv module.
-ARG BASE=docker.io/library/python:3.13-slim
+# BASE is any image with glibc and Python 3.14 or later as `python3`; only the build stage needs its venv module.
+ARG BASE=docker.io/library/python:3.14-slim
 # SPARK_BASE is laid out as Apache's images are. Its own Python is not used: theirs is the 3.10 of Ubuntu 22.04.
 ARG SPARK_BASE=docker.io/apache/spark:4.3.0-python3
 # Its /bin/micromamba installs the Python of the Spark image.
@@ -14,7 +14,7 @@ ENV UV_COMPILE_BYTECODE=1 UV_LINK_MODE=copy UV_NO_CACHE=1 UV_PROJECT_ENVIRONMENT
     UV_SYSTEM_CERTS=1
 # Builders may round the times of files. Python would then ignore the byte code, and compile at every start of a pod.
 ENV PYC_INVALIDATION_MODE=CHECKED_HASH
-RUN python3 -m venv /opt/uv && /opt/uv/bin/pip install --no-cache-dir --disable-pip-version-check uv==0.13.9
+RUN python3 -m venv /opt/uv && /opt/uv/bin/pip install --no-cache-dir --disable-pip-version-check uv==0.14.1
 WORKDIR /src
 COPY pyproject.toml uv.lock ./
 # Install the dependencies in their own layer, so that a source change does not download them again.
@@ -52,7 +52,7 @@ FROM ${MICROMAMBA} AS micromamba
 FROM ${SPARK_BASE} AS spark-build
 USER 0:0
 # The Python of BASE needs a newer glibc than Apache's images have; that of conda-forge does not.
-ARG SPARK_PYTHON=3.13
+ARG SPARK_PYTHON=3.14
 ARG CONDA_CHANNEL=conda-forge
 ARG CA_BUNDLE=/etc/ssl/certs/ca-certificates.crt
 COPY --from=micromamba /bin/micromamba /opt/micromamba
@@ -65,7 +65,7 @@ RUN /opt/micromamba create --quiet --yes --root-prefix /tmp/conda --prefix /opt/
 RUN if [ -f "${CA_BUNDLE}" ]; then ln -sf "${CA_BUNDLE}" /opt/python/ssl/cert.pem; fi
 ENV UV_COMPILE_BYTECODE=1 UV_LINK_MODE=copy UV_NO_CACHE=1 UV_PROJECT_ENVIRONMENT=/opt/forebay UV_PYTHON_DOWNLOADS=never \
     UV_PYTHON=/opt/python/bin/python3 UV_SYSTEM_CERTS=1 PYC_INVALIDATION_MODE=CHECKED_HASH
-RUN /opt/python/bin/python3 -m pip install --no-cache-dir --disable-pip-version-check --target /opt/uv uv==0.13.9
+RUN /opt/python/bin/python3 -m pip install --no-cache-dir --disable-pip-version-check --target /opt/uv uv==0.14.1
 WORKDIR /src
 COPY pyproject.toml uv.lock ./
 # The base image already has PySpark and Java.

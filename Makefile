@@ -1,6 +1,7 @@
 .DEFAULT_GOAL := help
 SHELL := /bin/bash
-PYTHON ?= python3
+# The Spark jobs need a pandas that has no wheels for later versions.
+PYTHON ?= python$(file < .python-version)
 VENV  := .venv
 BIN   := $(VENV)/bin
 SCALE ?= 1
@@ -35,11 +36,11 @@ SPARK_BUILD = --target spark $(if $(SPARK_BASE),--build-arg SPARK_BASE=$(SPARK_B
 	$(if $(MICROMAMBA),--build-arg MICROMAMBA=$(MICROMAMBA)) -f Containerfile .
 
 $(VENV)/.created:
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
-		|| { echo "Forebay needs Python 3.11 or later: name one, as in make PYTHON=python3.13" >&2; exit 1; }
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 14))' \
+		|| { echo "Forebay needs Python 3.14 or later: name one, as in make PYTHON=/usr/local/bin/python3" >&2; exit 1; }
 	@echo "Creating $(VENV)"
 	@$(PYTHON) -m venv $(VENV)
-	@$(BIN)/python -m pip --quiet --disable-pip-version-check install 'uv==0.13.9'
+	@$(BIN)/python -m pip --quiet --disable-pip-version-check install 'uv==0.14.1'
 	@# PySpark is published without a wheel, and building one would compress 400 MB of jars again.
 	@printf '[bdist_wheel]\ncompression = stored\n' > $(VENV)/setuptools.cfg
 	@touch $@
@@ -58,7 +59,7 @@ $(VENV)/.ready $(VENV)/.ready-demo $(VENV)/.ready-commands: pyproject.toml uv.lo
 
 NO_WHEEL := has no wheel for this Python and platform, so it is compiled. That takes minutes, and needs C and C++ compilers, \
 	the Python headers and, for some packages, Rust and OpenSSL. To use another Python, run make clean, and then \
-	make with PYTHON=python3.13.
+	make with PYTHON=python3.14.
 
 SELECTION = $(if $(AREA),--area='$(AREA)') $(ARGS)
 ALL_TESTS = $(BIN)/pytest --numprocesses $(ALL_WORKERS) $(SELECTION)
