@@ -1,11 +1,11 @@
 """The JSON form of Kubernetes objects, and accessors for their common fields."""
 
 from collections.abc import Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
 from forebay.api.pods.fields import Body as Body
 
-Identity: TypeAlias = tuple[str, str, str]
+type Identity = tuple[str, str, str]
 """The identity of a Kubernetes object: its kind, namespace and name."""
 
 

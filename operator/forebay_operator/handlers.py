@@ -156,7 +156,7 @@ async def run_kopf(
         stop.set()
 
 
-async def enforce_stop(stop: threading.Event, spared: "set[asyncio.Task[Any]]") -> None:
+async def enforce_stop(stop: threading.Event, spared: set[asyncio.Task[Any]]) -> None:
     """Force the kopf framework to exit if it is still running `STOP_SECONDS` after `stop` is set.
 
     All other tasks on the event loop, except those in `spared`, are then cancelled repeatedly. kopf cancels its tasks

@@ -63,7 +63,7 @@ class Cost(NamedTuple):
     rss: int
     """Current resident memory in bytes."""
 
-    def __sub__(self, before: "Cost") -> "Cost":
+    def __sub__(self, before: Cost) -> Cost:
         """Return the CPU time since `before`, with the current memory."""
         return Cost(self.cpu - before.cpu, self.rss)
 

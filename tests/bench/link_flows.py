@@ -51,7 +51,7 @@ class Flow:
             self._last, self.delivered_at = number, time.monotonic()
             self.delivered += 1
 
-    async def greet(self) -> "Flow":
+    async def greet(self) -> Flow:
         async with asyncio.timeout(60):
             while not self.greeted:
                 await self.write([GREETING])

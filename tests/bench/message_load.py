@@ -304,7 +304,7 @@ async def rival_stall(address: str, messages: int, size: int) -> None:
         try:
             while data := connection.recv(1 << 20):
                 received += data.count(b"MSG stalled")
-        except (TimeoutError, ConnectionError):
+        except TimeoutError, ConnectionError:
             pass
         report(got=received)
 

@@ -70,7 +70,7 @@ class SchedulerStats(NamedTuple):
     ran: float
     waited: float
 
-    def __sub__(self, before: "SchedulerStats") -> "SchedulerStats":
+    def __sub__(self, before: SchedulerStats) -> SchedulerStats:
         return SchedulerStats(self.ran - before.ran, self.waited - before.waited)
 
 

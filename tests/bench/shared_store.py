@@ -49,7 +49,7 @@ class Population:
     devices: int
 
     @classmethod
-    def of(cls, size: float) -> "Population":
+    def of(cls, size: float) -> Population:
         """Return a fraction of the full population."""
         return cls(*(max(1, round(size * full)) for full in (200, 10_000, 1000, 100_000)))
 

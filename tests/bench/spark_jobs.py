@@ -49,7 +49,7 @@ def warmed_up() -> Iterator[None]:
             os.environ.update(saved)
 
 
-def watch(process: "subprocess.Popen[str]") -> list[Usage]:
+def watch(process: subprocess.Popen[str]) -> list[Usage]:
     """Sample a job's processes until it ends. Nobody waits for Spark's workers, so `getrusage` would omit them."""
     driver = psutil.Process(process.pid)
     used: dict[int, Usage] = {}

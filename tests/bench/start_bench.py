@@ -52,7 +52,7 @@ class Start(NamedTuple):
     read_bytes: int
 
     @classmethod
-    def of(cls, pid: int) -> "Start":
+    def of(cls, pid: int) -> Start:
         return cls(cpu_seconds(pid), psutil.Process(pid).io_counters().read_chars)
 
 

@@ -8,13 +8,12 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.parse import urlsplit
 
 from e2e.api_reader import ApiReader
 from support.kube.access import KubectlError, as_stream, program, run_kubectl
 
-T = TypeVar("T")
 Body = dict[str, Any]
 ALLOWED = "FOREBAY_E2E_CONTEXT"
 
@@ -83,7 +82,7 @@ def is_local_or_private(host: str) -> bool:
     return address.is_loopback or address.is_private
 
 
-def until(check: Callable[[], T], within: float = 180.0, every: float = 1.0) -> T:
+def until[T](check: Callable[[], T], within: float = 180.0, every: float = 1.0) -> T:
     """Call `check` until it returns a true value, retrying on assertion and kubectl errors too."""
     began = time.monotonic()
     while True:

@@ -149,7 +149,7 @@ class ClusterNamespace:
                 await channel.close()
 
     @contextmanager
-    def feeding(self, name: str, pod: str, articles: int = 0) -> Iterator["Feeding"]:
+    def feeding(self, name: str, pod: str, articles: int = 0) -> Iterator[Feeding]:
         """Offer articles to an Outfeed through its Service, from a process in another pod.
 
         Without a number of articles, it continues until `finish`.
@@ -183,7 +183,7 @@ class ClusterNamespace:
 class Feeding:
     """A running feeder and the outcomes that it has reported."""
 
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         self.process = process
         self.outcomes: dict[str, str] = {}
         """By message-id."""

@@ -18,7 +18,7 @@ SPARK_IMAGE = os.environ.get("FOREBAY_SPARK_IMAGE", "localhost/forebay-spark:tes
 CPU_REQUEST = {"requests": {"cpu": "50m"}}
 """Small enough that the pods of several test files fit on two cores."""
 
-active: list["Release"] = []
+active: list[Release] = []
 """The releases that this process is testing."""
 
 

@@ -41,7 +41,7 @@ def pod_of(router: str, namespace: str, number: int) -> str:
 class PodProgram:
     """A program in a pod; what it prints is read in a thread of its own."""
 
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         self.lines: list[Body] = []
         self.log: list[str] = []
         """Output lines that are not JSON."""

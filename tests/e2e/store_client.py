@@ -20,7 +20,7 @@ END_SECONDS = 60
 class StoreClient:
     """Reads what the client prints, in a thread of its own."""
 
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         self.events: list[tuple[str, int, float]] = []
         """Ordered (event, message number, time) tuples."""
         self.log: list[str] = []

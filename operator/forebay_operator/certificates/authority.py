@@ -90,7 +90,7 @@ class Authority:
         upcoming = [self.upcoming.certificate] if self.upcoming else []
         return [self.signer.certificate, *upcoming, *self.former]
 
-    def advance(self, now: datetime) -> "Authority":
+    def advance(self, now: datetime) -> Authority:
         """Return the CA after any rotation steps that are due, or the same object if none is.
 
         A new signer is introduced when a third of the current one's lifetime remains, and takes over a day later.
@@ -98,7 +98,7 @@ class Authority:
         """
         return self._promoted(now)._replaced_if_expired(now)._introduced(now)._pruned(now)
 
-    def _promoted(self, now: datetime) -> "Authority":
+    def _promoted(self, now: datetime) -> Authority:
         if self.upcoming is None:
             return self
         is_introduced = now >= _created_at(self.upcoming.certificate) + INTRODUCTION_PERIOD
@@ -106,17 +106,17 @@ class Authority:
             return self
         return replace(self, signer=self.upcoming, upcoming=None, former=(self.signer.certificate, *self.former))
 
-    def _replaced_if_expired(self, now: datetime) -> "Authority":
+    def _replaced_if_expired(self, now: datetime) -> Authority:
         # Nothing trusts an expired CA, so a gradual rotation would gain nothing.
         is_expired = now >= self.signer.certificate.not_valid_after_utc
         return Authority.make(self.namespace, now) if is_expired else self
 
-    def _introduced(self, now: datetime) -> "Authority":
+    def _introduced(self, now: datetime) -> Authority:
         if self.upcoming is not None or not in_renewal_window(self.signer.certificate, now):
             return self
         return replace(self, upcoming=new_signer(self.namespace, now))
 
-    def _pruned(self, now: datetime) -> "Authority":
+    def _pruned(self, now: datetime) -> Authority:
         # The signer took over after the introduction period at the earliest; the extra day is a safety margin.
         all_expired = _created_at(self.signer.certificate) + 2 * INTRODUCTION_PERIOD + LEAF_LIFETIME
         return replace(self, former=()) if self.former and now >= all_expired else self
@@ -142,7 +142,7 @@ def _signer(chain: bytes, key: bytes) -> Signer:
 def _is_signed_by(certificate: x509.Certificate, issuer: x509.Certificate) -> bool:
     try:
         certificate.verify_directly_issued_by(issuer)
-    except (InvalidSignature, ValueError, TypeError):
+    except InvalidSignature, ValueError, TypeError:
         return False
     return True
 

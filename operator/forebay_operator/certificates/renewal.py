@@ -16,7 +16,7 @@ def certificates_in(data: Mapping[str, bytes]) -> Certificates | None:
         chain, key, authorities = data[CHAIN], data[KEY], data[AUTHORITIES]
         certificate = x509.load_pem_x509_certificate(chain)
         belongs = load_pem_private_key(key, None).public_key() == certificate.public_key()
-    except (KeyError, ValueError, TypeError):
+    except KeyError, ValueError, TypeError:
         return None
     return Certificates(chain, key, authorities, certificate.not_valid_after_utc) if belongs else None
 
@@ -50,7 +50,7 @@ def needs_renewal(chain: bytes, authority: Authority, names: Sequence[str], now:
     try:
         certificate = x509.load_pem_x509_certificate(chain)
         alternative = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName)
-    except (ValueError, x509.ExtensionNotFound):
+    except ValueError, x509.ExtensionNotFound:
         return True
     if alternative.value.get_values_for_type(x509.DNSName) != list(names):
         return True

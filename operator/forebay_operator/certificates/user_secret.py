@@ -62,7 +62,7 @@ def _key_problem(pem: bytes, certificate: x509.Certificate) -> str:
     # Never quote unparsable input: it may be part of a key.
     try:
         key = load_pem_private_key(pem, None)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         return f"{KEY} is not a PEM key, or is encrypted: provide an unencrypted key"
     matches = key.public_key() == certificate.public_key()
     return "" if matches else f"{KEY} does not match {CHAIN}: both must come from the same request"

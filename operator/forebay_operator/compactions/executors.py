@@ -24,7 +24,7 @@ class ExecutorWait:
     Replacing an executor does not reset it.
     """
 
-    def updated(self, executors: Sequence[Body], now: datetime, *, is_static: bool) -> "ExecutorWait":
+    def updated(self, executors: Sequence[Body], now: datetime, *, is_static: bool) -> ExecutorWait:
         """Return an updated record of how long a Spark driver has been waiting for executors.
 
         `executors` are the executor pods that have not finished. Having none counts as waiting only if `is_static`,

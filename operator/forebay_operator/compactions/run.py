@@ -56,7 +56,7 @@ class State(StrEnum):
     """
 
     @classmethod
-    def _missing_(cls, value: object) -> "State":
+    def _missing_(cls, value: object) -> State:
         # A newer operator may have written it.
         return cls.UNKNOWN
 
@@ -108,7 +108,7 @@ class Run:
     """
 
     @classmethod
-    def from_status(cls, body: Mapping[str, Any]) -> "Run":
+    def from_status(cls, body: Mapping[str, Any]) -> Run:
         """Parse a run from a Compaction's status."""
         return cls(
             body["name"],

@@ -63,11 +63,11 @@ class Composition:
         """Return the Secret values that a resource refers to, with None for each missing one."""
         return [self.secrets.get(name, {}).get(ref.key) for _, name, ref in self.entries[identity].references]
 
-    def equals(self, other: "Composition") -> bool:
+    def equals(self, other: Composition) -> bool:
         """Return whether two configurations have the same resources and Secret values."""
         return self.entries == other.entries and self.secrets == other.secrets
 
-    def has_same(self, identity: Identity, other: "Composition") -> bool:
+    def has_same(self, identity: Identity, other: Composition) -> bool:
         """Return whether both configurations contain a resource, with the same manifest and Secret values."""
         if identity not in self.entries or self.entries[identity] != other.entries.get(identity):
             return False

@@ -48,7 +48,7 @@ class Entry(NamedTuple):
     """The number of the part that contains this resource when a large configuration is split into parts."""
 
     @classmethod
-    def of(cls, body: Body) -> "Entry":
+    def of(cls, body: Body) -> Entry:
         """Create the configuration entry for a Kubernetes resource.
 
         It keeps only the resource's identity and spec, and lists the Secrets that the spec refers to.
@@ -59,7 +59,7 @@ class Entry(NamedTuple):
         return cls(manifest | {"spec": _spec_for_pods(body)}, references, part_of(metadata["name"]))
 
     @classmethod
-    def reused(cls, known: "Entry | None", body: Body) -> "Entry":
+    def reused(cls, known: Entry | None, body: Body) -> Entry:
         """Return the configuration entry for the resource `body`.
 
         The previous entry, `known`, is reused if the resource has not changed.

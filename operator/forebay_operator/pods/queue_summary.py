@@ -25,7 +25,7 @@ class QueueSummary:
     messages: int = 0
     """The number of messages in any state in all queues, including the internal ones."""
 
-    def extended(self, queues: Sequence[QueueStatus]) -> "QueueSummary":
+    def extended(self, queues: Sequence[QueueStatus]) -> QueueSummary:
         """Return a new summary that also includes `queues`."""
         counted = [queue for queue in queues if not queue.internal]
         return QueueSummary(

@@ -1,7 +1,7 @@
 """Preconditions of a reconcile (namespace, validity, ownership), and the mapping of its errors to conditions."""
 
 from collections.abc import Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import Resource
@@ -12,8 +12,6 @@ from forebay_operator.errors import ForbiddenError, InvalidError, NameTakenError
 from forebay_operator.resources.labels import MANAGED_BY, MANAGER
 from forebay_operator.settings import Settings
 from forebay_operator.workers import Outcome
-
-R = TypeVar("R", bound=Resource)
 
 REPORTED_ERRORS = (ReconcileError, ForbiddenError, InvalidError)
 """Errors that need a user's action and appear in a condition. Other errors are only retried."""
@@ -29,7 +27,7 @@ def check_allowed(resource: Body, settings: Settings) -> None:
         )
 
 
-def parse_resource(resource: Body, model: type[R]) -> R:
+def parse_resource[R: Resource](resource: Body, model: type[R]) -> R:
     """Parse a resource into its model, ignoring unknown fields as services do.
 
     Raises `ReconcileError` if it is invalid, e.g. because an older schema admitted it.

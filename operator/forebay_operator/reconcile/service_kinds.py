@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol, TypeVar
 
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Shovel, Store
 from forebay_operator.body import Body
@@ -62,9 +62,6 @@ from forebay_operator.resources import (
 )
 from forebay_operator.settings import Settings
 
-S = TypeVar("S", Outfeed, Store, Announcer, Router, ConduitNode, Shovel)
-
-
 S_contra = TypeVar("S_contra", contravariant=True)
 
 
@@ -100,7 +97,7 @@ def no_leftovers(_: object) -> list[tuple[Kind, str]]:
 
 
 @dataclass(frozen=True)
-class ServiceKind(Generic[S]):
+class ServiceKind[S: (Outfeed, Store, Announcer, Router, ConduitNode, Shovel)]:
     """The behavior that is specific to one service kind."""
 
     kind: Kind

@@ -96,7 +96,7 @@ class StatusWriter:
         target = kind_of(resource), metadata["namespace"], metadata["name"]
         try:
             return await self._kube.patch_quietly(*target, body, "status")
-        except (NotFoundError, ConflictError):
+        except NotFoundError, ConflictError:
             return None
 
     async def _post(self, resource: Body, event: Event) -> None:

@@ -149,7 +149,7 @@ def is_recent(volume: Body, now: datetime) -> bool:
     """Return whether the operator asked to resize this volume claim less than `EXPANSION_TIME` ago."""
     try:
         return now - datetime.fromisoformat(volume["metadata"]["annotations"][REQUESTED_AT]) < EXPANSION_TIME
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         return False
 
 

@@ -55,7 +55,7 @@ class Candidate(NamedTuple):
     size: int
 
     @classmethod
-    def of(cls, child: Body, grant: Grant) -> "Candidate":
+    def of(cls, child: Body, grant: Grant) -> Candidate:
         """Prepare a resource from another namespace for a Store's configuration.
 
         The resource is restricted to what `grant`, its namespace's entry in the Store's `spec.grants`, allows. Raises
@@ -85,7 +85,7 @@ class Admission:
         children: Sequence[Body],
         stored: Iterable[Body] | None,
         listed: Collection[str],
-        earlier: "Admission | None" = None,
+        earlier: Admission | None = None,
     ) -> None:
         """Accept or reject each of the Store's resources in `children`.
 

@@ -73,7 +73,7 @@ class AnnouncerServicer(AnnouncerServiceServicer):
                 )
         stats = tracker.handler.scrape(request.info_hashes)
         tracker.grpc_handler.counters.scrapes += 1
-        return pb.ScrapeResponse(swarms=map(messages.swarm, request.info_hashes, stats))
+        return pb.ScrapeResponse(swarms=map(messages.swarm, request.info_hashes, stats, strict=False))
 
     async def ListForwarders(self, request: pb.ListForwardersRequest, context: Context) -> pb.ListForwardersResponse:
         """Return all forwarders."""

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from forebay.api.quantities import format_duration, format_size
 from forebay.api.v1alpha1.compaction import CompactionSpec, ProtobufBodies, TableFormat
@@ -12,7 +12,6 @@ from forebay.util.spark_options import INLINE_PREFIX, JOB_OPTIONS, Kind
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
 
-LabelValues = TypeVar("LabelValues", bound=tuple[str, ...])
 FIRST_RESTART_DELAY, MAX_RESTART_DELAY = timedelta(seconds=10), timedelta(minutes=5)
 STEADY_UPTIME = timedelta(minutes=10)
 """Time for which an archive job must run before its restart back-off is reset."""
@@ -92,9 +91,9 @@ _FORMATS: dict[Kind, Callable[[Any], object]] = {
 }
 
 
-def archive_metrics(
+def archive_metrics[LabelValues: tuple[str, ...]](
     prefix: str, labels: Sequence[str], archives: Mapping[LabelValues, ArchiveProgress]
-) -> Iterator["Metric"]:
+) -> Iterator[Metric]:
     """Yield the Prometheus metrics of archive jobs.
 
     `archives` maps each job's label values, in the order of `labels`, to its progress.

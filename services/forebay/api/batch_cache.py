@@ -5,13 +5,10 @@ Each configuration change processes nearly the same resources again.
 
 import marshal
 from collections.abc import Callable, Hashable, Iterable
-from typing import Any, Generic, TypeVar
-
-T = TypeVar("T")
-R = TypeVar("R")
+from typing import Any
 
 
-class BatchCache(Generic[T, R]):
+class BatchCache[T, R]:
     """Applies a pure function to a batch of values, and reuses the results of the previous batch.
 
     A result is reused for a value with the same `key`, so callers must not modify it. The default key is the object's

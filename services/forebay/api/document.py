@@ -86,7 +86,7 @@ class Document:
         """Return an error that names the file, line and field of a value."""
         return ManifestError([f"{self.location(path)}: {Violation(path, problem)}"])
 
-    def items(self, key: str) -> list["Document"]:
+    def items(self, key: str) -> list[Document]:
         """Return each item of the list at a top-level key as a document of its own."""
         items = [Document(self.file, value=value) for value in self.value[key]]
         for name in ("lines", "flaws", "doubts", "unquoted"):
@@ -255,7 +255,7 @@ def _construct(node: yaml.Node) -> Any:
             raise _UnreadableError(f"has over {MAX_NUMBER_LENGTH} digits; quote it if it is a string")
     try:
         return construct(node)  # type: ignore[arg-type]
-    except (ValueError, LookupError):
+    except ValueError, LookupError:
         raise _UnreadableError("is not valid for its YAML tag; use a string, a number, true or false") from None
 
 

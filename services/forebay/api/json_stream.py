@@ -22,7 +22,7 @@ def as_yaml(text: str) -> str:
             return text
         try:
             end = decoder.raw_decode(text, start)[1]
-        except (ValueError, RecursionError):
+        except ValueError, RecursionError:
             return text
         line_breaks = max(blanks[0].count("\n"), 1 if parts else 0)
         body = _STRING.sub(_escaped, text[start:end]).replace("\t", " ")

@@ -5,7 +5,7 @@ field, role or `@` principal is only a warning, and one invalid resource does no
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import reduce
 from pathlib import Path
 from typing import Any, TypeVar
@@ -78,9 +78,9 @@ class ParsedManifest:
         """The manifest's `Kind/name`, for messages. A missing kind or name is left out."""
         return "/".join(filter(None, (self.kind, self.name))) or "manifest"
 
-    def copy(self) -> "ParsedManifest":
+    def copy(self) -> ParsedManifest:
         """Return a copy whose violations can be changed independently."""
-        return ParsedManifest(**vars(self) | {"violations": self.violations.copy()})
+        return replace(self, violations=self.violations.copy())
 
 
 Check = Callable[[Manifests], Mapping[tuple[str, str, str], Iterable[Violation]]]

@@ -42,7 +42,7 @@ class SpillWatch:
         self._usage = usage
         # Services that cannot be reached report nothing, which does not mean that the Spill is empty.
         if self._lowest and any(usage):
-            self._lowest = SpillUsage(*map(min, self._lowest, usage))
+            self._lowest = SpillUsage(*map(min, self._lowest, usage, strict=False))
 
     def run_started(self) -> None:
         """Note that a compaction run has started. Later growth is measured from the Spill's current memory usage."""

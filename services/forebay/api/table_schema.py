@@ -56,12 +56,12 @@ class ColumnType:
     """The name of the type in upper case, e.g. `BIGINT` or `ARRAY`."""
     precision: int = 0
     scale: int = 0
-    members: tuple["Column", ...] = ()
+    members: tuple[Column, ...] = ()
     """The nested types: the fields of a `STRUCT`, or one entry for the element type of an `ARRAY` or a `MAP`."""
     epoch_unit: str = ""
 
     @classmethod
-    def collection(cls, name: str, element: "ColumnType") -> "ColumnType":
+    def collection(cls, name: str, element: ColumnType) -> ColumnType:
         """Create a collection type whose values have the type `element`. `name` is `ARRAY` or `MAP`."""
         return cls(name, members=(Column("element", element),))
 

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Annotated, Any, ClassVar, TypeVar
+from typing import Annotated, Any, ClassVar
 
 import re2
 from pydantic import GetCoreSchemaHandler, Strict
@@ -27,7 +27,6 @@ from forebay.api.quantities import (
 Flag = Annotated[bool, Strict()]
 """A boolean. Strings and numbers are not converted."""
 
-Comparable = TypeVar("Comparable", int, float, timedelta)
 MAX_QUOTED_LENGTH = 60
 MAX_QUANTITY_LENGTH = 40
 """Maximum length of a duration or size string."""
@@ -83,7 +82,9 @@ class ValueType:
         )
 
 
-def check_range(value: Comparable, low: Comparable, high: Comparable, text: Callable[[Comparable], str]) -> Comparable:
+def check_range[Comparable: (int, float, timedelta)](
+    value: Comparable, low: Comparable, high: Comparable, text: Callable[[Comparable], str]
+) -> Comparable:
     """Return the value if it is between `low` and `high` inclusive, and otherwise raise a validation error."""
     if low <= value <= high:
         return value
@@ -355,7 +356,7 @@ class RegularExpression(ValueType):
         options.log_errors = False
         try:
             re2.compile(text, options)
-        except (re2.error, UnicodeError):
+        except re2.error, UnicodeError:
             raise validation_error(f"{quote_value(text)} is invalid; expected {self.bounds}") from None
         return text
 

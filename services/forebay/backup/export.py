@@ -55,7 +55,7 @@ class BackupExport:
         self._image = DirectoryImage(directory, (*EXCLUDED, *source.excluded))
         self._writer: ArchiveWriter
 
-    def chunks(self) -> Generator[bytes, None, None]:
+    def chunks(self) -> Generator[bytes]:
         """Yield the archive in non-empty parts of at most `CHUNK_BYTES`. Raises `BackupError`, `OSError`."""
         pending = bytearray()
         with closing(self._pieces()) as pieces:
@@ -68,7 +68,7 @@ class BackupExport:
                 self.exported_bytes += len(piece)
         yield bytes(pending)
 
-    def _pieces(self) -> Generator[bytes, None, None]:
+    def _pieces(self) -> Generator[bytes]:
         self._writer = ArchiveWriter(_describe(self._source.resource, self._directory))
         yield from self._writer.begin()
         for path in self._source.copied_first:

@@ -8,11 +8,8 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from io import BufferedReader
 from pathlib import Path
-from typing import TypeVar
 
 from forebay.cli.errors import CliError
-
-T = TypeVar("T")
 
 STANDARD_INPUT = Path("-")
 
@@ -43,7 +40,7 @@ def open_input(path: Path) -> BufferedReader:
     return open(sys.stdin.fileno(), "rb", closefd=False) if path == STANDARD_INPUT else path.open("rb")
 
 
-async def in_daemon_thread(call: Callable[[], T]) -> T:
+async def in_daemon_thread[T](call: Callable[[], T]) -> T:
     """Like `asyncio.to_thread`, for a call that may block for ever. The program can end without waiting for it."""
     future: Future[T] = Future()
 

@@ -1,15 +1,12 @@
 """Splits an application's iterable into lists that are small enough to send in one call each."""
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
-
-T = TypeVar("T")
 
 CHUNK_ITEMS = 1024
 CHUNK_BYTES = 8 * 1024**2
 
 
-def chunks(items: Iterable[T], size: Callable[[T], int]) -> Iterator[list[T]]:
+def chunks[T](items: Iterable[T], size: Callable[[T], int]) -> Iterator[list[T]]:
     """Split `items` into lists to send to a service in one call each.
 
     A list ends once it has reached `CHUNK_ITEMS` items or `CHUNK_BYTES` bytes. `items` is iterated in the caller's

@@ -23,7 +23,7 @@ def to_locator(address: Any) -> Locator:
     transport, host, port = address if isinstance(address, Locator) else ("udp", *address[:2])
     found = ip_address(host.partition("%")[0])
     plain = found.ipv4_mapped if isinstance(found, IPv6Address) else None
-    return Locator(transport, str(plain or found), port)
+    return Locator(transport, str(plain or found), int(port))
 
 
 def find_address(text: str, peers: Iterable[Peer]) -> Hashable:

@@ -5,15 +5,13 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-T = TypeVar("T")
 
-
-class EventQueue(Generic[T]):
+class EventQueue[T]:
     """The events that one watcher has not read yet."""
 
     def __init__(self, limit: int) -> None:
@@ -38,7 +36,7 @@ class EventQueue(Generic[T]):
         return taken
 
 
-class EventBroadcaster(Generic[T]):
+class EventBroadcaster[T]:
     """Sends events to all watchers. A slow watcher blocks neither the others nor the sender."""
 
     def __init__(self, limit: int) -> None:

@@ -49,7 +49,7 @@ def format_time(seconds: float) -> str:
     """Format a Unix timestamp as a UTC date and time. 0 means never, and gives an empty string."""
     try:
         return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M:%S} UTC" if seconds else ""
-    except (ValueError, OverflowError, OSError):  # Clients choose some times, such as those of alarms.
+    except ValueError, OverflowError, OSError:  # Clients choose some times, such as those of alarms.
         return f"Unix time {seconds:.0f}"
 
 

@@ -73,7 +73,7 @@ class Guard:
             raise web.HTTPUnsupportedMediaType(text="The request must be a URL-encoded form.\n")
         try:
             form = await request.post()
-        except (ValueError, LookupError):
+        except ValueError, LookupError:
             raise web.HTTPBadRequest(text="The form is not valid UTF-8.\n") from None
         if not _equal(form.get("csrf"), self.csrf_token):
             raise web.HTTPForbidden(text="The form is outdated or comes from another site. Reload the page.\n")

@@ -67,7 +67,7 @@ class Session(Closing):
         """
         try:
             return await call
-        except (UnavailableError, DeadlineExceededError):
+        except UnavailableError, DeadlineExceededError:
             raise
         except ServiceError as error:
             self.errors.append(error)
@@ -124,7 +124,7 @@ def describe(ref: Ref | None, error: ForebayError) -> Problem:
     return Problem(ref, Health.FAILED, "Failed", message, error.remedy if isinstance(error, ConsoleError) else "")
 
 
-async def first(entries: AsyncIterable[T], count: int) -> list[T]:
+async def first[T](entries: AsyncIterable[T], count: int) -> list[T]:
     """Return at most `count` entries of a paged listing."""
     found: list[T] = []
     async for entry in entries:

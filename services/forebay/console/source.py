@@ -33,11 +33,11 @@ class Ref(NamedTuple):
     namespace: str
     name: str
 
-    def sibling(self, kind: str, name: str) -> "Ref":
+    def sibling(self, kind: str, name: str) -> Ref:
         """Return a reference to another resource in the same namespace."""
         return Ref(kind, self.namespace, name)
 
-    def part(self, kind: str, name: str) -> "Ref":
+    def part(self, kind: str, name: str) -> Ref:
         """Return a reference to a part of this service, such as a queue.
 
         A part's name is unique only within its service.

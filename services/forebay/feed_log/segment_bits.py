@@ -28,7 +28,7 @@ class SegmentBits:
     """
 
     def __init__(
-        self, number: int, slots: Sequence[int], bits: bytes | bytearray, width: int, groups: "array[int]"
+        self, number: int, slots: Sequence[int], bits: bytes | bytearray, width: int, groups: array[int]
     ) -> None:
         """Create the bitmaps that say which peers need each article of log segment `number`.
 
@@ -182,11 +182,11 @@ class SegmentBits:
         columns = (int.from_bytes(self._bits[byte_index :: self.width], "little") for byte_index in range(self.width))
         return list(compress(self.slots, reduce(or_, columns).to_bytes(len(self), "little")))
 
-    def copy(self) -> "SegmentBits":
+    def copy(self) -> SegmentBits:
         """Return a snapshot of the bitmaps."""
         return SegmentBits(self.number, self.slots, self._bits, self.width, self.groups)
 
-    def keep(self, slots: Sequence[int]) -> "SegmentBits":
+    def keep(self, slots: Sequence[int]) -> SegmentBits:
         """Return a copy that contains only the articles at the given indexes of the segment."""
         width = self.width
         ordinals = [ordinal for _, ordinal in self._ordinals(slots)]

@@ -35,7 +35,7 @@ def certificate_name(directory: Path) -> str:
 
     try:
         names = principals(x509.load_pem_x509_certificate((directory / "tls.crt").read_bytes()))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""  # the client reports that when it loads the certificate
     return next((name.replace("*", "console") for name in names if ":" not in name), "")
 
@@ -85,7 +85,7 @@ def join_host_port(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def principals(certificate: "x509.Certificate") -> tuple[str, ...]:
+def principals(certificate: x509.Certificate) -> tuple[str, ...]:
     """Return the DNS names and URIs in a certificate."""
     from cryptography import x509
 

@@ -223,10 +223,9 @@ class EmbeddedValkey:
             exited.cancel()
         raise ValkeyError(f"the embedded Valkey exited with status {process.returncode}")
 
-    def _client(self) -> "Redis":
+    def _client(self) -> Redis:
         no_retry = Retry(NoBackoff(), 0)
-        # Callers set the timeout: with `socket_timeout`, redis-py can lose a cancellation on Python 3.11.
-        # See https://github.com/python/cpython/issues/86296.
+        # Callers set the timeout.
         return Redis(unix_socket_path=str(self.socket), protocol=2, socket_timeout=None, retry=no_retry)
 
     def _last_log_line(self) -> str:

@@ -29,5 +29,5 @@ def read_record(data: Path) -> dict[str, str]:
     """
     try:
         return dict(json.loads((data / FILE).read_text()))
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         return {}

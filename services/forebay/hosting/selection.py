@@ -5,7 +5,6 @@ It also validates the options `--name` and `--start-later`.
 
 from collections.abc import Iterator, Sequence
 from difflib import get_close_matches
-from typing import TypeVar
 
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Compaction, Outfeed, Peerfeed, Store, StoreUser
@@ -14,8 +13,6 @@ from forebay.api.v1alpha1.scheduledbackup import ScheduledBackup
 from forebay.hosting.service_kind import KINDS, service_resources
 from forebay.hosting.spill_compactions import packs_by_threshold
 from forebay.util.command_errors import InputError
-
-R = TypeVar("R", bound=ServiceResource)
 
 
 def all_services(manifests: Manifests) -> Sequence[ServiceResource]:
@@ -59,7 +56,7 @@ def _cluster_only_parts(compaction: Compaction) -> Iterator[str]:
         yield f"Compaction {name}: spec.objectStorage needs Kubernetes: the credentials come from the environment"
 
 
-def select_service(manifests: Manifests, model: type[R], name: str) -> R:
+def select_service[R: ServiceResource](manifests: Manifests, model: type[R], name: str) -> R:
     """Return the service of the kind `model` that `name` identifies, as NAME or NAMESPACE/NAME.
 
     An empty `name` matches every service of that kind. Raises `InputError` unless exactly one service matches.

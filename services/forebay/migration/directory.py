@@ -38,14 +38,14 @@ def title_of(manifest: Any) -> str:
     """Return `Kind/name`, or an empty string for a document that is no resource."""
     try:
         return f"{manifest['kind']}/{manifest['metadata']['name']}"
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return ""
 
 
 def _store_of(manifest: Any) -> object:
     try:
         return manifest["spec"]["storeRef"]["name"]
-    except (LookupError, TypeError):
+    except LookupError, TypeError:
         return None
 
 

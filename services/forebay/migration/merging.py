@@ -255,7 +255,7 @@ def _reporting_invalid(subject: str) -> Iterator[None]:
     """Convert the errors that a malformed manifest causes in the block, such as a `KeyError`, to `InputError`."""
     try:
         yield
-    except (LookupError, TypeError, AttributeError, ValueError, re2.error):
+    except LookupError, TypeError, AttributeError, ValueError, re2.error:
         raise InputError(f"{subject} is invalid", "Correct what `forebay validate` reports.") from None
 
 

@@ -5,20 +5,18 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from queue import Empty, SimpleQueue
 from threading import Thread
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from forebay.msgstore.errors import StoreClosedError
 
-T = TypeVar("T")
 
-
-class _Entry(NamedTuple, Generic[T]):
+class _Entry[T](NamedTuple):
     item: T
     weight: int
     done: asyncio.Future[None]
 
 
-class Committer(Generic[T]):
+class Committer[T]:
     """Performs group commits: a background thread commits all waiting items as one batch.
 
     The higher the load, the larger the batches. The thread calls the function `commit` with the items in the order of

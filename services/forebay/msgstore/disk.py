@@ -47,7 +47,7 @@ class File(Readable, Protocol):
         """Append all buffers and return their start offset. If `OSError` is raised, nothing was appended."""
         ...
 
-    def copy_from(self, source: "File", size: int, offset: int) -> int:
+    def copy_from(self, source: File, size: int, offset: int) -> int:
         """Like `append`, but copy `size` bytes from another file, in the kernel where possible."""
         ...
 
@@ -247,7 +247,7 @@ class RealFile(CachedFile):
             raise
         return start
 
-    def _copy_range(self, source: "RealFile", size: int, offset: int) -> bool:
+    def _copy_range(self, source: RealFile, size: int, offset: int) -> bool:
         if not hasattr(os, "copy_file_range"):
             return False
         start = self._end

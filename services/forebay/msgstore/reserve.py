@@ -121,7 +121,7 @@ class Reserve:
         """Whether reserved disk space has been released and not regained. New data must not use the released space."""
 
     @classmethod
-    def in_directory(cls, directory: Path) -> "Reserve":
+    def in_directory(cls, directory: Path) -> Reserve:
         """Return the emergency disk reserve of a data directory, at the size that its placeholder file has now."""
         return cls(BallastFile(directory))
 

@@ -40,7 +40,7 @@ class StoreStats:
     holds: frozenset[str] = field(default=frozenset())
     """The reasons why garbage collection is suspended."""
 
-    def copy(self) -> "StoreStats":
+    def copy(self) -> StoreStats:
         """Return a copy."""
         return replace(self)
 

@@ -18,7 +18,7 @@ class Worker:
         self._thread = Thread(target=self._work, name=name, daemon=True)
         self._thread.start()
 
-    def run(self, work: Callable[[], None]) -> "asyncio.Future[None]":
+    def run(self, work: Callable[[], None]) -> asyncio.Future[None]:
         """Queue `work`, and return a future for its outcome. The work runs even if the future is cancelled."""
         if self._closed:
             raise StoreClosedError("the store is closed: reopen it")
@@ -37,7 +37,7 @@ class Worker:
             self._do(*job)
             del job  # It may hold large bodies.
 
-    def _do(self, work: Callable[[], None], done: "asyncio.Future[None]") -> None:
+    def _do(self, work: Callable[[], None], done: asyncio.Future[None]) -> None:
         failure = None
         try:
             work()
@@ -49,7 +49,7 @@ class Worker:
             return  # The loop is closed, so nobody is waiting.
 
 
-def _resolve(done: "asyncio.Future[None]", failure: Exception | None) -> None:
+def _resolve(done: asyncio.Future[None], failure: Exception | None) -> None:
     if done.cancelled():
         return
     if failure is None:

@@ -59,7 +59,7 @@ class ArticleStorage:
     paused: PausedPeers
 
     @classmethod
-    async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
+    async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> ArticleStorage:
         """Open a data directory and recover its state. Takes seconds for millions of articles.
 
         Raises `SettingsError` if the disk fails. Nothing is left open then, so that the call can be repeated.
@@ -71,7 +71,7 @@ class ArticleStorage:
             raise SettingsError(f"{problem}: check the disk, then start again") from error
 
     @classmethod
-    def _open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
+    def _open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> ArticleStorage:
         damage = DamageLog(RealDisk(directory))
         fault = DiskFault()
         with ExitStack() as on_error:

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import grpc
 
@@ -37,7 +37,6 @@ from forebay.runtime.monitoring.audit import record_action
 if TYPE_CHECKING:
     from forebay.outfeed.components import OutfeedComponents
 
-T = TypeVar("T")
 Context = grpc.aio.ServicerContext[Any, Any]
 
 MAX_CONCURRENT_BATCHES = 8
@@ -242,7 +241,7 @@ class _OfferPipeline:
             return []
         return await self._masterfeed.offer(contents, wire=False, recipients=recipients)
 
-    def end(self, _: "asyncio.Future[None]") -> None:
+    def end(self, _: asyncio.Future[None]) -> None:
         """Mark the end of the request stream."""
         self._work.put_nowait(None)
 
@@ -330,7 +329,7 @@ def _dead_letter_filter(
     )
 
 
-def _configured(part: T | None) -> T:
+def _configured[T](part: T | None) -> T:
     if part is None:
         raise UnavailableError("the service has no valid configuration yet", retry_after=RETRY_SECONDS)
     return part

@@ -46,11 +46,11 @@ class Token(NamedTuple):
         stamp = min(self.failures, MAX_TRIES) << _ARRIVAL_BITS | self.arrival
         return _HEADER.pack(self.seq, stamp, self.size, min(self.tries, MAX_TRIES)) + self.message_id
 
-    def deferred(self) -> "Token":
+    def deferred(self) -> Token:
         """Return a copy of the article reference that counts one more deferral."""
         return self._replace(tries=self.tries + 1)
 
-    def failed(self) -> "Token":
+    def failed(self) -> Token:
         """Return a copy of the article reference that counts one more failure."""
         return self._replace(tries=self.tries + 1, failures=self.failures + 1)
 

@@ -35,7 +35,7 @@ def copies_of(message: pb.Message) -> Sequence[str]:
     try:
         exchange, address, *keys = json.loads(message.headers[COPIES_HEADER])
         is_valid = len(keys) <= 2 * MAX_COPIES and all(len(str.encode(key)) <= MAX_KEY_LENGTH for key in keys)
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         return ()
     return keys if is_valid and (exchange, address) == (message.exchange, message.address) else ()
 
@@ -45,6 +45,6 @@ def visible_copies(message: pb.Message) -> Sequence[str]:
     keys = copies_of(message)
     try:
         named = json.loads(message.headers["CC"]) if keys and "CC" in message.headers else []
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return ()
     return keys[: sum(isinstance(key, str) for key in named)] if isinstance(named, list) else ()

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TypeAlias
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.frames import FrameConnection
@@ -12,7 +11,7 @@ from forebay.router.processes import RETRY_SECONDS, ProcessTable
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.response_size import BATCH_BYTES, split
 
-Write: TypeAlias = Callable[[pb.AttachResponse], Awaitable[None]]
+type Write = Callable[[pb.AttachResponse], Awaitable[None]]
 
 
 class AttachStream:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 class OverflowStore(Protocol):
     """Storage for the messages that exceed the memory limit of an output queue."""
 
-    outlet: "Outlet"
+    outlet: Outlet
     """The output queue that the stored messages return to."""
 
     @property
@@ -229,7 +229,7 @@ class Outlet:
         self.nbytes -= nbytes
         return found
 
-    def adopt(self, other: "Outlet") -> None:
+    def adopt(self, other: Outlet) -> None:
         """Take over the contents and overflow storage of the output queue `other`, which this one replaces."""
         self._parcels.extend(other._parcels)
         self._signals |= other._signals

@@ -184,7 +184,7 @@ class SocketListeners:
         try:
             async with asyncio.timeout(HANDSHAKE_SECONDS):
                 opening = await anext(connection)
-        except (TimeoutError, StopAsyncIteration):
+        except TimeoutError, StopAsyncIteration:
             raise UnavailableError(f"no hello arrived within {HANDSHAKE_SECONDS:g} s") from None
         # With TLS, a process may rely on the name that it has verified instead.
         if (self._tls is None or opening.hello.socket_id) and opening.hello.socket_id != self._id:

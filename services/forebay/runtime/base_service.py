@@ -7,7 +7,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 import structlog
 
@@ -37,13 +37,12 @@ NOT_CONFIGURED = Degradation(
     "NotConfigured", "no valid configuration has been applied yet: see the results of the last Apply"
 )
 
-R = TypeVar("R", bound=Announcer | ConduitNode | Outfeed | Router | Shovel | Store)
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass
-class BaseSelection(Generic[R]):
+class BaseSelection[R: Announcer | ConduitNode | Outfeed | Router | Shovel | Store]:
     """The resources of a configuration document that concern one service, with their validation results.
 
     This base class has the service's own resource. Subclasses add its child resources, such as queues.
@@ -108,10 +107,9 @@ class BaseSelection(Generic[R]):
         return [result.with_violations(*violations.get((result.kind, result.name), ())) for result in self.results]
 
 
-S = TypeVar("S", bound=BaseSelection[Any])
-
-
-class BaseService(ResourceService, Generic[R, S]):
+class BaseService[R: Announcer | ConduitNode | Outfeed | Router | Shovel | Store, S: BaseSelection[Any]](
+    ResourceService
+):
     """A service that owns a data directory and keeps its last valid configuration when a new one is invalid."""
 
     kind: str

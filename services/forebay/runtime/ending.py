@@ -44,7 +44,7 @@ class EndSignal:
     def future(self) -> asyncio.Future[None]:
         """Return the future that completes when the client has stopped.
 
-        If it was cancelled, as `gather` or `wait_for` can do in Python 3.11, a new one is created.
+        If it was cancelled, as `gather` can do, a new one is created.
         """
         if self._future is None or self._future.cancelled():
             self._future = _EndFuture(self)
@@ -87,6 +87,6 @@ class _EndFuture(asyncio.Future[None]):
         super().__init__(loop=asyncio.get_running_loop())
         self._signal = signal
 
-    def __await__(self) -> Generator[Any, None, None]:
+    def __await__(self) -> Generator[Any]:
         yield from self._signal.wait().__await__()
         return self._signal.future().result()

@@ -94,7 +94,7 @@ def _portable_resident_bytes() -> int:
         return 0
     try:
         return int(psutil.Process().memory_info().rss)
-    except (OSError, psutil.Error):
+    except OSError, psutil.Error:
         return 0
 
 

@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 from random import Random
-from typing import TypeVar
 
 import structlog
 
@@ -12,18 +11,17 @@ from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.errors import TaskCrashedError
 from forebay.runtime.grpc.cancellation import is_cancelled
 
-T = TypeVar("T")
 Work = Callable[[], Awaitable[None]]
 
 log = structlog.stdlib.get_logger(__name__)
 
 
-def in_thread(work: Callable[[], T]) -> asyncio.Future[T]:
+def in_thread[T](work: Callable[[], T]) -> asyncio.Future[T]:
     """Run a blocking function in the default executor."""
     return asyncio.get_running_loop().run_in_executor(None, work)
 
 
-async def finished(work: Awaitable[T]) -> T:
+async def finished[T](work: Awaitable[T]) -> T:
     """Await `work` to completion and return its result, even if the calling task is cancelled meanwhile.
 
     In that case, `CancelledError` is raised once the work has finished.

@@ -93,7 +93,7 @@ class BatchKey(NamedTuple):
         return self.block.encode() if self.block else b"%d:%d:%d" % self[:3]
 
     @classmethod
-    def decode(cls, key: bytes) -> "BatchKey":
+    def decode(cls, key: bytes) -> BatchKey:
         """Parse the key of a Redis row that holds a message batch or a compressed block of batches.
 
         For a block, the result has the totals of all its batches. Raises `SpillAnswerError`.
@@ -104,7 +104,7 @@ class BatchKey(NamedTuple):
                 return cls(block.last, block.samples, block.nbytes, block)
             last, samples, nbytes = key.split(b":")
             return cls(int(last), int(samples), int(nbytes))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise SpillAnswerError(f"the stored key {key[:64]!r} is damaged: {REMEDY}") from None
 
     def after(self, position: int) -> int:

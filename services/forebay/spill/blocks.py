@@ -128,7 +128,7 @@ def encode(block: Block, header_width: int = 0) -> bytes:
     entries, count = block.entries, len(block.entries)
     lengths = list(map(len, entries))
     width = header_width if min(lengths) >= header_width else 0
-    steps = map(sub, block.times, [0, *block.times])
+    steps = map(sub, block.times, [0, *block.times], strict=False)
     content = [
         _PREFIX.pack(width, count),
         _transpose(struct.pack(f"<{count}Q", *steps), _TIME_BYTES),
@@ -172,7 +172,7 @@ def _parse(content: bytes) -> tuple[list[int], list[bytes]]:
     entries = [content[start:end] for start, end in pairwise(ends)]
     if width:
         headers = struct.unpack(f"{width}s" * count, _untranspose(content[headers_at:rest_at], width))
-        entries = list(map(add, headers, entries))
+        entries = list(map(add, headers, entries, strict=False))
     return list(accumulate(steps)), entries
 
 

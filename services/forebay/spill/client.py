@@ -258,7 +258,7 @@ class Spill:
         members = await self._run(self._registry, ("SMEMBERS", self._registry))
         return sorted(map(decode_owner, members))
 
-    async def predecessors(self) -> list["Spill"]:
+    async def predecessors(self) -> list[Spill]:
         """Return clients for the data that earlier incarnations of this resource have left in Redis.
 
         An earlier incarnation is a resource with the same name and another UID. The returned clients are closed when
@@ -414,7 +414,7 @@ class Spill:
 async def _verify(owned: Spool | Timetable) -> None:
     try:
         await owned.verify()
-    except (SpillAnswerError, SpillCheckError):
+    except SpillAnswerError, SpillCheckError:
         # A key is unreadable. The service's next `load` fails in the same way, and the service reports that.
         owned.lease_holder.invalidate()
     except SpillError:

@@ -10,7 +10,7 @@ import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
-from typing import ClassVar, Generic, NoReturn, Protocol, TypeVar
+from typing import ClassVar, NoReturn, Protocol, TypeVar
 
 import structlog
 
@@ -39,11 +39,10 @@ class PumpedQueue(Protocol):
         """Tell the queue that it has lost the lease on its data in Redis, and must load that data again."""
 
 
-Q = TypeVar("Q", bound=PumpedQueue)
 T = TypeVar("T")
 
 
-class SpillPump(ABC, Generic[Q]):
+class SpillPump[Q: PumpedQueue](ABC):
     """Transfers data between a service's in-memory queues and Redis, one queue at a time.
 
     A queue is handled when it requests a transfer. Subclasses supply the queues, and decide how to react when Redis has

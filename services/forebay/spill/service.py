@@ -2,12 +2,12 @@
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from typing import ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from prometheus_client.metrics_core import Metric
 
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router
-from forebay.runtime.base_service import BaseService, S
+from forebay.runtime.base_service import BaseSelection, BaseService
 from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.service import Degradation, SpillBacklog
 from forebay.runtime.tasks import Supervisor
@@ -15,10 +15,8 @@ from forebay.spill.binding import SpillBinding
 from forebay.spill.service_metrics import spill_metrics
 from forebay.util.spill_usage import FILLING_REASON, UNAVAILABLE_REASON, SpillUsage
 
-R = TypeVar("R", bound=Announcer | ConduitNode | Outfeed | Router)
 
-
-class SpillingService(BaseService[R, S]):
+class SpillingService[R: Announcer | ConduitNode | Outfeed | Router, S: BaseSelection[Any]](BaseService[R, S]):
     """A service that keeps backlogs in a Spill."""
 
     outage_effect: ClassVar[str]

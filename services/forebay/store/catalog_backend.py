@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from forebay.api.batch_cache import BatchCache
 from forebay.api.store_names import team_of
@@ -44,7 +44,6 @@ if TYPE_CHECKING:
     from forebay.store.replication.primary.followers import Followers
 
 KIND = "StoreQueue"
-T = TypeVar("T")
 
 
 def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[QueueSpec]) -> DesiredState:
@@ -295,7 +294,7 @@ class QueueBackend(LifecycleBackend):
         )
 
 
-def _updated(known: dict[str, T], valid: dict[str, T], invalid: Collection[str]) -> dict[str, T]:
+def _updated[T](known: dict[str, T], valid: dict[str, T], invalid: Collection[str]) -> dict[str, T]:
     return {name: value for name, value in known.items() if name in invalid or name in valid} | valid
 
 

@@ -75,7 +75,7 @@ class StoredQueue(NamedTuple):
     claimed: bool = False
 
     @classmethod
-    def of(cls, queues: Sequence[BackingQueue], max_priority: int) -> "StoredQueue":
+    def of(cls, queues: Sequence[BackingQueue], max_priority: int) -> StoredQueue:
         """Sum up the message count and size of one stored queue.
 
         `queues` is either its single backing queue, or one backing queue for each priority level, from 0 up.
@@ -145,7 +145,7 @@ class Storage:
     """UIDs of the queues whose directories were found to be missing when the storage was opened."""
 
     @classmethod
-    async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage = IndexStorage.MEMORY) -> "Storage":
+    async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage = IndexStorage.MEMORY) -> Storage:
         """Open and recover the message stores, which can take seconds after an unclean shutdown."""
         reuse_large_buffers()
         path = directory / DATA
@@ -195,7 +195,7 @@ class Storage:
         checked: bool = False,
         index: Callable[[str], MessageIndex] = lambda name: SlabIndex(trusted_ids=True),
         reserve: Reserve | None = None,
-    ) -> "Storage":
+    ) -> Storage:
         """Open and recover the message stores on the given `Disk`.
 
         If `checked` is set, queues verify their invariants after each operation.

@@ -3,10 +3,10 @@
 import os
 import re
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, TypeAlias
+from typing import Any
 
-Manifest: TypeAlias = str | os.PathLike[str] | Mapping[str, Any]
-Resource: TypeAlias = dict[str, Any]
+Manifest = str | os.PathLike[str] | Mapping[str, Any]
+Resource = dict[str, Any]
 
 DEFAULT_PORTS = {
     "Store": {"grpc": 7672, "health": 9672},

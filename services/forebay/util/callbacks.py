@@ -4,9 +4,7 @@ A returned awaitable is either awaited or refused with an error.
 """
 
 import asyncio
-import dis
 import inspect
-import sys
 from collections.abc import Coroutine
 from inspect import isawaitable
 from types import AsyncGeneratorType, GeneratorType
@@ -61,11 +59,7 @@ def is_unstarted_generator(result: object) -> bool:
     """Return whether `result` is a generator, async or not, of which no line has run."""
     if isinstance(result, GeneratorType):
         return not isawaitable(result) and inspect.getgeneratorstate(result) == inspect.GEN_CREATED
-    if not isinstance(result, AsyncGeneratorType) or result.ag_frame is None:
-        return False
-    if sys.version_info >= (3, 12):
-        return inspect.getasyncgenstate(result) == inspect.AGEN_CREATED
-    return result.ag_code.co_code[result.ag_frame.f_lasti] == dis.opmap["RETURN_GENERATOR"]
+    return isinstance(result, AsyncGeneratorType) and inspect.getasyncgenstate(result) == inspect.AGEN_CREATED
 
 
 def refuse_generator(result: object) -> None:

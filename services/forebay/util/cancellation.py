@@ -11,9 +11,7 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractContextManager, asynccontextmanager, nullcontext, suppress
 from math import inf
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 CLEANUP_TURNS = 20
 """Number of event loop iterations for which a cancelled task still waits for its cleanup code.
@@ -33,7 +31,7 @@ This set keeps them from being garbage-collected, because the event loop holds o
 """
 
 
-def detach(work: Awaitable[T]) -> asyncio.Future[T]:
+def detach[T](work: Awaitable[T]) -> asyncio.Future[T]:
     """Run `work` in a background task that continues even if the caller ends.
 
     If the task fails and nobody awaits it, its exception is discarded.
@@ -50,7 +48,7 @@ def _forget(task: asyncio.Future[Any]) -> None:
         task.exception()
 
 
-async def clean_up(work: Awaitable[T]) -> T:
+async def clean_up[T](work: Awaitable[T]) -> T:
     """Run cleanup `work` in a task of its own, and wait for it.
 
     If the caller is cancelled, the task continues in the background.
@@ -90,7 +88,7 @@ async def _give_turns(task: asyncio.Future[Any]) -> None:
             await asyncio.sleep(0)
 
 
-async def undo_if_cancelled(
+async def undo_if_cancelled[T](
     work: Awaitable[T], undo: Callable[[], Awaitable[object]], undoing: set[asyncio.Future[Any]] | None = None
 ) -> T:
     """Await `work`, which must not be interrupted, and undo it if the caller is cancelled.
@@ -115,7 +113,7 @@ async def _undo_after(task: Awaitable[object], undo: Callable[[], Awaitable[obje
     await undo()
 
 
-async def open_in_thread(work: Callable[[], T], undo: Callable[[], object]) -> T:
+async def open_in_thread[T](work: Callable[[], T], undo: Callable[[], object]) -> T:
     """Run the blocking function `work` in a thread, and return its result.
 
     If the caller is cancelled, `undo` is called once `work` has finished. `undo` also runs in a thread, so it does not

@@ -4,9 +4,6 @@ Their errors say how to fix the mistake, which Python's own errors would not.
 """
 
 from collections.abc import Iterable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 FROM_HEX = "bytes.fromhex"
 _STRINGS = (str, bytes, bytearray, memoryview)
@@ -25,7 +22,7 @@ def not_bytes(name: str, value: object, conversion: str = "str.encode") -> TypeE
     return TypeError(f"{name} is of type {type(value).__name__}: use bytes, e.g. from {conversion}")
 
 
-def refuse_text(name: str, value: T, conversion: str = "str.encode") -> T:
+def refuse_text[T](name: str, value: T, conversion: str = "str.encode") -> T:
     """Return an argument that must be bytes. Raises `TypeError` if it is text."""
     if isinstance(value, str):
         raise not_bytes(name, value, conversion)
@@ -49,7 +46,7 @@ def check_payloads(name: str, payloads: object) -> None:
         raise not_bytes(f"an item of {name}", "")
 
 
-def check_separate(name: str, arguments: Iterable[T]) -> Iterable[T]:
+def check_separate[T](name: str, arguments: Iterable[T]) -> Iterable[T]:
     """Check the values of a variadic (`*args`) parameter, and return them.
 
     Raises `TypeError` if one of them is a list, which means that the caller forgot to unpack it.

@@ -2,13 +2,11 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable
-from typing import TypeVar
 
-T = TypeVar("T")
 ITEMS_PER_TURN = 100
 
 
-async def in_turns(items: Iterable[T]) -> AsyncIterator[T]:
+async def in_turns[T](items: Iterable[T]) -> AsyncIterator[T]:
     """Iterate over a copy of `items`, and let other asyncio tasks run after every hundred elements."""
     for number, item in enumerate(list(items), 1):
         yield item

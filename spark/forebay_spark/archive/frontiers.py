@@ -63,7 +63,7 @@ class Frontier(NamedTuple):
             fields = json.loads(data)
             times = float(fields["completeUntil"]), float(fields["due"])
             frontier = cls(str(fields["store"]), str(fields["queue"]), *times, int(fields.get("attempts", 0)))
-        except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
+        except ValueError, KeyError, TypeError, OverflowError, RecursionError:
             return None
         return frontier if 0 <= frontier.complete_until <= frontier.due < 1 << 40 else None
 

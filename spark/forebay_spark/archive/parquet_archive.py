@@ -71,7 +71,7 @@ class ParquetArchive:
         """
 
     @contextmanager
-    def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator["ParquetLedger"]:
+    def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator[ParquetLedger]:
         """Lock a queue's directory, complete any interrupted commit, and yield the object that commits its batches."""
         layout = QueueLayout(self._destination.root, source.queue)
         with self._destination.storage.lock(layout.work) as check_lock:
@@ -153,7 +153,7 @@ class ParquetLedger:
         Each file is renamed to contain the batch number.
         """
         numbers = [(progress.batch, index) for index in range(len(files))]
-        self._publish(progress, files, list(map(part_name, numbers, numbers)))
+        self._publish(progress, files, list(map(part_name, numbers, numbers, strict=False)))
 
     def compact(self, count: Count) -> None:
         """Merge small files of the same date."""

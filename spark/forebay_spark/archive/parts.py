@@ -8,7 +8,7 @@ Merging therefore needs no journal.
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import FileInfo
@@ -28,9 +28,6 @@ PART_NAME = re.compile(r"part-(\d+)-(\d+)(?:-to-(\d+)-(\d+))?\.parquet")
 class _File(Protocol):
     @property
     def size(self) -> int: ...
-
-
-FileT = TypeVar("FileT", bound=_File)
 
 
 class Part(NamedTuple):
@@ -95,14 +92,14 @@ def merge_groups(parts: Sequence[Part], target_bytes: int) -> Iterator[list[Part
         yield from small_neighbors(directory, target_bytes)
 
 
-def small_neighbors(files: Iterable[FileT], target_bytes: int) -> Iterator[list[FileT]]:
+def small_neighbors[FileT: _File](files: Iterable[FileT], target_bytes: int) -> Iterator[list[FileT]]:
     """Yield groups of two or more consecutive small files to merge into files of up to `target_bytes`."""
     for small, run in groupby(files, key=lambda file: file.size * SMALL_FRACTION < target_bytes):
         if small:
             yield from (group for group in _pack(run, target_bytes) if len(group) > 1)
 
 
-def _pack(files: Iterable[FileT], target_bytes: int) -> Iterator[list[FileT]]:
+def _pack[FileT: _File](files: Iterable[FileT], target_bytes: int) -> Iterator[list[FileT]]:
     group: list[FileT] = []
     size = 0
     for file in files:

@@ -134,7 +134,7 @@ class Progress:
 
     A job that loads this record must finish these moves before it does anything else.
     """
-    pending: "Progress | None" = None
+    pending: Progress | None = None
     """The progress record to store next, once all files in `moves` have been moved to the data directory."""
     converted: bool = False
     gaps: tuple[Gap, ...] = ()
@@ -196,7 +196,7 @@ class Progress:
                 tuple(map(Gap.from_json, fields.get("gaps", ()))),
                 bool(fields.get("includesReplays")),
             )
-        except (KeyError, TypeError, RecursionError, OverflowError):
+        except KeyError, TypeError, RecursionError, OverflowError:
             raise ValueError("it is not a progress record") from None
 
     def encode(self) -> bytes:

@@ -65,16 +65,16 @@ class TimeRange(NamedTuple):
     end: int = _UNBOUNDED
 
     @classmethod
-    def between(cls, since: date | None, until: date | None) -> "TimeRange":
+    def between(cls, since: date | None, until: date | None) -> TimeRange:
         """Return the time range from `since` up to, but excluding, `until`. None leaves that end open."""
         return cls(microseconds(since) if since else -_UNBOUNDED, microseconds(until) if until else _UNBOUNDED)
 
     @classmethod
-    def of_day(cls, day: date) -> "TimeRange":
+    def of_day(cls, day: date) -> TimeRange:
         """Return the range of a UTC date."""
         return cls(microseconds(day), microseconds(day) + _DAY)
 
-    def overlaps(self, other: "TimeRange") -> bool:
+    def overlaps(self, other: TimeRange) -> bool:
         """Return whether this time range and `other` have at least one instant in common."""
         return max(self.start, other.start) < min(self.end, other.end)
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import date
-from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
 
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
@@ -63,7 +63,7 @@ class TaskRunner(Protocol):
         """Call each task function, and return the results. Raises `ForebayError` or `OSError`."""
 
 
-def run_here(tasks: Sequence[Callable[[], T]]) -> list[T]:
+def run_here[T](tasks: Sequence[Callable[[], T]]) -> list[T]:
     """Run tasks one after another in this process."""
     return [task() for task in tasks]
 
@@ -72,7 +72,7 @@ def run_here(tasks: Sequence[Callable[[], T]]) -> list[T]:
 class SparkRunner:
     """Runs tasks on the executors."""
 
-    spark: "SparkSession"
+    spark: SparkSession
 
     def __call__(self, tasks: Sequence[Callable[[], T]]) -> list[T]:
         """Run the tasks as one Spark job. Raises `SparkFailedError` or one of `INTERRUPTIONS`."""
@@ -82,7 +82,7 @@ class SparkRunner:
             return self.spark.sparkContext.parallelize(tasks, len(tasks)).map(operator.call).collect()
 
 
-def _run_as_frame(spark: "SparkSession", tasks: Sequence[Callable[[], T]]) -> list[T]:
+def _run_as_frame[T](spark: SparkSession, tasks: Sequence[Callable[[], T]]) -> list[T]:
     """Run tasks through Spark Connect, which has no RDDs."""
     from pyspark import cloudpickle
 
@@ -99,7 +99,7 @@ def _run_as_frame(spark: "SparkSession", tasks: Sequence[Callable[[], T]]) -> li
 
 
 @contextmanager
-def task_errors(spark: "SparkSession") -> Iterator[None]:
+def task_errors(spark: SparkSession) -> Iterator[None]:
     """Convert the failure of a Spark job to `SparkFailedError` or one of `INTERRUPTIONS`."""
     try:
         yield
@@ -109,17 +109,17 @@ def task_errors(spark: "SparkSession") -> Iterator[None]:
         raise (SparkCancelledError if is_cancellation(error) else SparkFailedError)(root_cause(error)) from error
 
 
-def has_stopped(spark: "SparkSession") -> bool:
+def has_stopped(spark: SparkSession) -> bool:
     """Return whether a Spark session was stopped, or its JVM has died."""
     if not has_jvm(spark):
         return bool(getattr(spark, "is_stopped", False))
     try:
         return bool(spark.sparkContext._jsc.sc().isStopped())
-    except (OSError, Py4JError):
+    except OSError, Py4JError:
         return True
 
 
-class RowTask(ABC, Generic[T]):
+class RowTask[T](ABC):
     """A task with separate read and write steps, between which Spark SQL can change the rows."""
 
     @abstractmethod

@@ -61,7 +61,7 @@ def _decompress(body: bytes) -> bytes:
     try:
         with gzip.GzipFile(fileobj=io.BytesIO(body)) as file:
             text = file.read(MAX_EXPANDED_BYTES + 1)
-    except (OSError, EOFError, zlib.error):
+    except OSError, EOFError, zlib.error:
         raise ValueError("the body is not valid gzip") from None
     if len(text) > MAX_EXPANDED_BYTES:
         raise ValueError(f"the body expands to more than {MAX_EXPANDED_BYTES >> 20} MiB")

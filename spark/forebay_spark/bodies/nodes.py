@@ -63,7 +63,7 @@ class Nodes:
         """
         return self._decode(_decode_array, "an array")
 
-    def child(self, step: str | int, siblings: Collection[str | int]) -> "Nodes":
+    def child(self, step: str | int, siblings: Collection[str | int]) -> Nodes:
         """Return each row's JSON value for one field name or array index, `step`.
 
         If a row has no field with exactly that name, a name in another letter case matches. However, a different
@@ -77,11 +77,11 @@ class Nodes:
         decoded, failed = decode_each(decode, self.texts)
         return decoded, self.problems | {row: describe_misfit(expected, self.texts[row]) for row in failed}
 
-    def _element(self, index: int) -> "Nodes":
+    def _element(self, index: int) -> Nodes:
         arrays, problems = self.arrays
         return Nodes([items[index] if items and index < len(items) else NULL for items in arrays], problems)
 
-    def _field(self, name: str, siblings: Collection[str | int]) -> "Nodes":
+    def _field(self, name: str, siblings: Collection[str | int]) -> Nodes:
         problems = dict(self.objects[1])
         try:
             return Nodes([fields[name] for fields in self._fields], problems)

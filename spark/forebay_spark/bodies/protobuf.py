@@ -16,7 +16,7 @@ from decimal import Decimal
 from functools import lru_cache
 from itertools import chain, compress, islice, repeat
 from operator import attrgetter, methodcaller
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 import numpy as np
@@ -31,8 +31,6 @@ from forebay.api.message_type import MessageType, is_repeated
 from forebay.api.table_schema import Column
 from forebay_spark.bodies.documents import expand
 from forebay_spark.bodies.nodes import Problems
-
-T = TypeVar("T")
 
 UTF8, BASE64 = "utf8", "base64"
 """Keywords that can end a column's path, to change how a protobuf field is read.
@@ -152,8 +150,8 @@ def default_texts(message: MessageType) -> frozenset[str]:
     return frozenset(texts)
 
 
-def convert_messages(
-    bodies: pa.Array, message: MessageType, convert: Callable[[list[Any], "JsonWriter"], T]
+def convert_messages[T](
+    bodies: pa.Array, message: MessageType, convert: Callable[[list[Any], JsonWriter], T]
 ) -> Iterator[tuple[T, int, Problems]]:
     """Decode protobuf message bodies in chunks of bounded size, and call `convert` on each chunk.
 
@@ -170,8 +168,8 @@ def convert_messages(
                 start += size
 
 
-def _convert(
-    bodies: Sequence[bytes], message: Descriptor, convert: Callable[[list[Any], "JsonWriter"], T]
+def _convert[T](
+    bodies: Sequence[bytes], message: Descriptor, convert: Callable[[list[Any], JsonWriter], T]
 ) -> Iterator[tuple[T, int, Problems]]:
     messages, errors = _decode(bodies, message)
     if errors:
@@ -200,7 +198,7 @@ def _decode(bodies: Sequence[bytes], message: Descriptor) -> tuple[list[Any], di
     while len(messages) < len(bodies):
         try:
             messages.extend(pending)  # keeps what precedes a failure
-        except (DecodeError, UnicodeError):
+        except DecodeError, UnicodeError:
             errors[len(messages)] = f"the body is not a valid {message.full_name}"
             messages.append(kind())
     # Another type's message often parses, as nothing but unknown fields. It must not become a row of zeros.
@@ -298,7 +296,7 @@ class JsonWriter:
         if field.message_type:
             return self._messages(values, field.message_type)
         if field.enum_type:
-            return list(map(enum_names(field).get, values, values))
+            return list(map(enum_names(field).get, values, values, strict=False))
         if field.type == field.TYPE_FLOAT:  # 0.1 must not become 0.10000000149
             values = pa.array(values, pa.float32()).cast(pa.string()).cast(pa.float64()).to_numpy().tolist()
         if field.type in (field.TYPE_FLOAT, field.TYPE_DOUBLE) and not math.isfinite(sum(values)):

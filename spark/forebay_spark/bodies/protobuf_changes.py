@@ -197,10 +197,10 @@ class _Place(NamedTuple):
     is_container: bool = False
 
     @classmethod
-    def of(cls, field: FieldDescriptor) -> "_Place":
+    def of(cls, field: FieldDescriptor) -> _Place:
         return cls(None, field, True) if is_repeated(field) else cls(field.message_type, field)
 
-    def element(self, *, in_map: bool) -> "_Place":
+    def element(self, *, in_map: bool) -> _Place:
         field = self.field
         if field and in_map and (parts := entry_fields(field)):
             field = parts[1]

@@ -79,7 +79,7 @@ class _Values:
         self._choices: dict[str, list[str | None]] = {}
 
     @cached_property
-    def unwrapped(self) -> "_Values":
+    def unwrapped(self) -> _Values:
         """The inner values if these are wrappers such as `Int32Value`, or else this object."""
         only = self.message and wrapped(self.message)
         return _Values(list(map(attrgetter(only.name), self.items)), only) if only else self

@@ -42,7 +42,7 @@ def convert_value(token: bytes, kind: ColumnType, zone: tzinfo) -> object:
     """
     try:
         text = _decode_string(token) if token.startswith(b'"') else token.decode()
-    except (ValueError, msgspec.DecodeError):
+    except ValueError, msgspec.DecodeError:
         raise MisfitError("invalid Unicode") from None
     if kind.name == "STRING":
         return text

@@ -36,7 +36,7 @@ class SpillLocation:
                 raise OptionError(f"{name} is missing: specify the service that owns the entries")
 
     @classmethod
-    def of(cls, options: Mapping[str, str]) -> "SpillLocation":
+    def of(cls, options: Mapping[str, str]) -> SpillLocation:
         """Build a location from data source options. Raises `OptionError`."""
         given = (options.get(name, "") for name in ("service", "uid", "url", "urlFile", "urlOptions"))
         return cls(*given)

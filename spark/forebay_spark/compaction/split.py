@@ -9,7 +9,7 @@ import pickle
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -43,9 +43,6 @@ BUCKET_MS = 10_000
 
 Each bucket is sorted separately, so that no task has to sort a whole backlog.
 """
-
-T = TypeVar("T")
-R = TypeVar("R")
 
 
 class SegmentRun(NamedTuple):
@@ -92,7 +89,7 @@ def _summarize(spark: SparkSession, task: CompactionTask, segments: Sequence[Inp
         yield from _run_tasks(spark, read, runs[start : start + 2 * tasks])
 
 
-def _run_tasks(spark: SparkSession, work: Callable[[T], R], items: Sequence[T]) -> list[R]:
+def _run_tasks[T, R](spark: SparkSession, work: Callable[[T], R], items: Sequence[T]) -> list[R]:
     try:
         return spark.sparkContext.parallelize(items, len(items)).map(work).collect()
     except SPARK_FAILURES as error:

@@ -53,7 +53,7 @@ class CompactionStats:
     """Approximate bytes of Redis memory before the compaction, by the name of the backlog."""
     memory_after: Counter[str] = field(default_factory=Counter)
 
-    def __add__(self, other: "CompactionStats") -> "CompactionStats":
+    def __add__(self, other: CompactionStats) -> CompactionStats:
         return CompactionStats(
             self.owners + other.owners,
             self.entries_in + other.entries_in,

@@ -49,7 +49,9 @@ def encode_origins(column: pa.StructArray) -> pa.Array:
     The field's `forwarded` flag is set, and the row's `retain` flag is ignored. Raises `RowError`.
     """
     fields = [column.field(name).to_pylist() for name in _PUBLISHED]
-    return pa.array(map(lru_cache(None)(_field), column.is_valid().to_pylist(), *fields), pa.large_binary())
+    return pa.array(
+        map(lru_cache(None)(_field), column.is_valid().to_pylist(), *fields, strict=False), pa.large_binary()
+    )
 
 
 def _field(is_valid: bool, *values: Any) -> bytes:

@@ -101,7 +101,7 @@ class QueueRanges:
 
         `starts` has one position per priority level.
         """
-        return sum(count_outside(between, self.gaps) for between in map(range, self.ends, starts))
+        return sum(count_outside(between, self.gaps) for between in map(range, self.ends, starts, strict=False))
 
     def lag(self, positions: pb.GetPositionsResponse) -> int:
         """Return the number of messages in the queue after this batch.
@@ -116,7 +116,7 @@ class QueueRanges:
 
     def following(
         self, positions: pb.GetPositionsResponse, ends: Sequence[int] | None = None, max_rows: int | None = None
-    ) -> "QueueRanges":
+    ) -> QueueRanges:
         """Plan the batch that follows this one.
 
         It ends no later than `ends`, which has one position per priority level. It has at most `max_rows` positions,
@@ -161,7 +161,7 @@ class QueueRanges:
                 raise ValueError
             last_times = tuple(map(index, value.get("lastTimes", ())))
             return cls(str(value.get("id", "")), levels, gaps, str(value.get("incarnation", "")), period, last_times)
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             raise ValueError('describe each queue as {"levels": [[START, END], ...]}') from None
 
 

@@ -6,9 +6,7 @@ late.
 
 import heapq
 from collections.abc import Mapping
-from typing import NamedTuple, Protocol, TypeVar
-
-K = TypeVar("K")
+from typing import NamedTuple, Protocol
 
 
 class Prefix(NamedTuple):
@@ -37,7 +35,7 @@ class Lane(Protocol):
         """
 
 
-def cut_by_time(lanes: Mapping[K, Lane], max_rows: int) -> dict[K, Prefix]:
+def cut_by_time[K](lanes: Mapping[K, Lane], max_rows: int) -> dict[K, Prefix]:
     """Select the earliest `max_rows` messages overall, and return the part of each lane that is selected.
 
     A lane is one priority level of one queue. Looking up a message's receive time can take a call to a Store, so the

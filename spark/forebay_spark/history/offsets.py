@@ -74,7 +74,7 @@ class Offset:
         """Return the position of the next message to read in `series`, which is one priority level of a queue."""
         return self.ends.get(series, series.first_position)
 
-    def spans_after(self, start: "Offset") -> dict[Series, range]:
+    def spans_after(self, start: Offset) -> dict[Series, range]:
         """Return the message positions between the offset `start` and this one, by queue and priority level.
 
         Levels without new positions are left out.

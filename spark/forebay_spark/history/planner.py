@@ -53,7 +53,7 @@ class _Unread(NamedTuple):
         """An upper bound of the number of unread rows."""
         return (len(self.tail.positions) if self.tail else 0) + sum(piece.rows for piece in self.pieces)
 
-    def before(self, end: int) -> "_Unread":
+    def before(self, end: int) -> _Unread:
         """Return the unread messages before the position `end`."""
         stored = overlap(self.stored, range(end))
         queued = overlap(self.tail.positions, range(end)) if self.tail else None
@@ -142,7 +142,7 @@ class Planner:
             return False
         try:
             return self._tails.observe(self._snapshot, self._queues(), start) == self._observed
-        except (ArchiveError, OptionError):  # the latest version may explain it
+        except ArchiveError, OptionError:  # the latest version may explain it
             return False
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:

@@ -77,7 +77,7 @@ class Settings:
 def _parse_time(text: str) -> int:
     try:
         return microseconds(datetime.fromisoformat(text))
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise ValueError("use a date or a time such as 2026-03-01T12:00:00Z") from None
 
 

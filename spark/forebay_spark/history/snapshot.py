@@ -218,7 +218,7 @@ class Snapshot:
                     self.access.files.path(commit_file(self.access.root, version))
                 ) as file:
                     entries = [json.loads(line) for line in file.read().splitlines() if b'"path"' in line]
-            except (FileNotFoundError, ValueError):
+            except FileNotFoundError, ValueError:
                 return None
             paths.update(entry[kind]["path"] for entry in entries for kind in ("add", "remove") if entry.get(kind))
         return paths

@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from forebay.spill import SpillError
 from forebay_spark.compaction.compaction import CompactionLimits
@@ -39,7 +39,6 @@ ROTATE_BYTES = 10_000_000
 TASKS_PER_CORE = 4
 """Number of tasks per core, which is enough for all cores to finish at about the same time."""
 
-T = TypeVar("T")
 log = logging.getLogger(__name__)
 
 
@@ -65,7 +64,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
+def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Compact all backlogs of all given services. Raises `SpillError`, or `OSError` if the URL file cannot be read."""
     limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
     stats = CompactionStats()
@@ -100,7 +99,7 @@ def _stored_bytes(backlogs: Iterable[Backlog]) -> Counter[str]:
     return sizes
 
 
-def _compact(spark: "SparkSession", sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
+def _compact(spark: SparkSession, sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
     small = {owner: total for owner, total in sizes.items() if total <= task.task_bytes}
     large = sorted(sizes.keys() - small.keys())
     return _distribute(spark, "owners", small, partial(compact_owners, task)) + _compact_large(spark, large, task)
@@ -110,8 +109,8 @@ def _oldest(age: timedelta | None) -> int | None:
     return None if age is None else round((time.time() - age.total_seconds()) * 1000)
 
 
-def _distribute(
-    spark: "SparkSession", unit: str, sizes: Mapping[T, int], compact: Callable[[list[T]], Iterable[CompactionStats]]
+def _distribute[T](
+    spark: SparkSession, unit: str, sizes: Mapping[T, int], compact: Callable[[list[T]], Iterable[CompactionStats]]
 ) -> CompactionStats:
     """Compact backlogs in parallel Spark tasks, and return the combined statistics.
 
@@ -134,7 +133,7 @@ def _distribute(
         return sum(context.parallelize(groups, len(groups)).map(compact_group).collect(), CompactionStats())
 
 
-def _compact_large(spark: "SparkSession", owners: Sequence[str], task: CompactionTask) -> CompactionStats:
+def _compact_large(spark: SparkSession, owners: Sequence[str], task: CompactionTask) -> CompactionStats:
     stats = CompactionStats()
     if not owners:
         return stats
@@ -144,7 +143,7 @@ def _compact_large(spark: "SparkSession", owners: Sequence[str], task: Compactio
     return stats
 
 
-def balance_groups(sizes: Mapping[T, int], number: int) -> list[list[T]]:
+def balance_groups[T](sizes: Mapping[T, int], number: int) -> list[list[T]]:
     """Divide names into at most `number` groups of about equal total size."""
     groups: list[tuple[int, int, list[T]]] = [(0, index, []) for index in range(min(number, len(sizes)))]
     for name in sorted(sizes, key=sizes.__getitem__, reverse=True):

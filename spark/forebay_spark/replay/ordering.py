@@ -84,7 +84,7 @@ class OrderedReader:
             yield from self._sweep(files, window)
             start = window.times.end
 
-    def _sweep(self, files: Sequence[ArchiveFile], window: "_Window") -> Iterator[pa.Table]:
+    def _sweep(self, files: Sequence[ArchiveFile], window: _Window) -> Iterator[pa.Table]:
         numbers = count()
         unread: list[tuple[int, int, Location | _RowGroup]] = sorted(
             (file.times.start, next(numbers), file.location) for file in files if file.times.overlaps(window.times)

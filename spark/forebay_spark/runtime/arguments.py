@@ -60,7 +60,7 @@ def moment(text: str) -> datetime:
     try:
         parsed = datetime.fromisoformat(text.strip().upper())
         return parsed.astimezone(UTC) if parsed.tzinfo else parsed.replace(tzinfo=UTC)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise ArgumentTypeError(f"invalid time {text!r}: use e.g. 2026-03-01 or 2026-03-01T12:00Z") from None
 
 

@@ -36,12 +36,12 @@ class Location:
     """
 
     @classmethod
-    def of(cls, path: Path) -> "Location":
+    def of(cls, path: Path) -> Location:
         """Return the location of a local path."""
         return cls(PurePosixPath(os.path.realpath(path) if ".." in path.parts else path.absolute()))
 
     @classmethod
-    def parse(cls, text: str) -> "Location":
+    def parse(cls, text: str) -> Location:
         """Parse a path or URI. Raises `OptionError`."""
         if not text.strip():
             raise OptionError(f"the location is empty: {_FORMS}")
@@ -97,11 +97,11 @@ class Location:
         return self.path.name
 
     @property
-    def parent(self) -> "Location":
+    def parent(self) -> Location:
         """The directory that contains this location."""
         return replace(self, path=self.path.parent)
 
-    def __truediv__(self, child: str | PurePosixPath) -> "Location":
+    def __truediv__(self, child: str | PurePosixPath) -> Location:
         return replace(self, path=self.path / child)
 
     def __str__(self) -> str:

@@ -17,7 +17,7 @@ class SequentialFile:
         self._size = os.fstat(self._descriptor).st_size
         read_ahead(self._descriptor)
 
-    def __enter__(self) -> "SequentialFile":
+    def __enter__(self) -> SequentialFile:
         return self
 
     def __exit__(

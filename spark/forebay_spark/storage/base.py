@@ -17,7 +17,7 @@ class ConflictError(BusyError):
     """A conditional write was refused, because another run has written the file."""
 
     @classmethod
-    def at(cls, file: Location) -> "ConflictError":
+    def at(cls, file: Location) -> ConflictError:
         """Create the error that says that another run of the job has changed `file`."""
         return cls(f"another run has changed {file}: run the job again, and only once at a time")
 

@@ -8,8 +8,9 @@ import time
 import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
+from io import BufferedIOBase
 from pathlib import Path
-from typing import IO
+from typing import IO, cast
 
 from forebay_spark.errors import BusyError
 from forebay_spark.runtime.locations import Location
@@ -49,7 +50,7 @@ class LocalStorage(Storage):
         try:
             with os.scandir(directory.path) as listing:
                 return sorted(entry.name for entry in listing if not entry.is_file())
-        except (FileNotFoundError, NotADirectoryError):
+        except FileNotFoundError, NotADirectoryError:
             if _is_partition(directory.name) and Path(directory.path).is_symlink():
                 raise
             return []
@@ -166,7 +167,7 @@ def _hidden_file(beside: Location, data: bytes) -> Iterator[Location]:
 
 
 def _version_of(file: IO[bytes]) -> str:
-    return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
+    return hashlib.file_digest(cast("BufferedIOBase", file), "sha256").hexdigest()
 
 
 def _lock_briefly(file: IO[bytes], location: Location) -> None:

@@ -3,12 +3,10 @@
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from forebay_spark.sources.message_files import DAMAGED
 from forebay_spark.verify.result import FileResult, Problem, VerifyResult
-
-T = TypeVar("T")
 
 ORPHAN = "orphan"
 """Problem: the index holds a message that no queue or peer references, so it would never be deleted."""
@@ -30,7 +28,7 @@ class MessageLocation(NamedTuple):
     file: int | None
     offset: int | None
 
-    def is_in(self, damaged_range: "DamagedRange") -> bool:
+    def is_in(self, damaged_range: DamagedRange) -> bool:
         """Return whether the message's offset is inside a damaged range of its file."""
         return (
             self.offset is not None and damaged_range.offset <= self.offset < damaged_range.offset + damaged_range.size
@@ -84,7 +82,7 @@ class Findings:
     deleted_files: frozenset[int] = frozenset()
     """The numbers of the message files that were deleted before they could be read."""
 
-    def __add__(self, other: "Findings") -> "Findings":
+    def __add__(self, other: Findings) -> Findings:
         kinds = self.examples.keys() | other.examples.keys()
         return Findings(
             _sum(self.live, other.live),
@@ -146,5 +144,5 @@ class Findings:
             yield from (Problem(kind, str(message)) for message in sorted(messages) if message not in lost)
 
 
-def _sum(one: Mapping[T, int], other: Mapping[T, int]) -> dict[T, int]:
+def _sum[T](one: Mapping[T, int], other: Mapping[T, int]) -> dict[T, int]:
     return {key: one.get(key, 0) + other.get(key, 0) for key in one.keys() | other.keys()}

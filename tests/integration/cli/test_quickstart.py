@@ -116,5 +116,5 @@ def state_of(process):
     """Return the Linux state letter of a process, or an empty string if it does not exist."""
     try:
         return Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()[0]
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return ""

@@ -128,7 +128,7 @@ class Deployment:
                 stream = RouterServiceStub(channel).Subscribe()
                 try:
                     return await self._serve(stream, replica)
-                except (grpc.RpcError, asyncio.InvalidStateError):
+                except grpc.RpcError, asyncio.InvalidStateError:
                     assert await stream.code() in RETRIED, await stream.details()
             await asyncio.sleep(RETRY_SECONDS)
         return None

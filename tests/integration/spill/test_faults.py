@@ -336,7 +336,7 @@ async def append_durably(spool: Spool) -> None:
         try:
             await (await spool.append(Kind.BACKLOG, [b"a"])).wait()
             return
-        except (SpillUnavailableError, SpillCheckError):
+        except SpillUnavailableError, SpillCheckError:
             await asyncio.sleep(0.05)
 
 

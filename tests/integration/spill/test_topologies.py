@@ -99,7 +99,7 @@ async def test_appending_and_draining_during_slot_migrations_loses_no_entry(clus
                 found = await spool.read(40)
                 spool.ack([entry.id for entry in found])
                 drained |= {entry.data for entry in found}
-            except (SpillUnavailableError, LeaseLostError):
+            except SpillUnavailableError, LeaseLostError:
                 await eventually(lambda: try_load(spool))
         await moving
         await eventually(lambda: try_load(spool))
@@ -171,7 +171,7 @@ async def has_backlog(server: Valkey) -> bool:
 async def try_load(spool: Spool) -> bool:
     try:
         await spool.load()
-    except (SpillUnavailableError, LeaseLostError):
+    except SpillUnavailableError, LeaseLostError:
         return False
     return True
 

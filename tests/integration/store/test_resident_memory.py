@@ -23,7 +23,7 @@ async def consume(stub, queue):
     try:
         await call.write(pb.ConsumeRequest(start={"queue": queue}))
         await call.read()
-    except (grpc.RpcError, asyncio.InvalidStateError):
+    except grpc.RpcError, asyncio.InvalidStateError:
         return None
     return call
 

@@ -68,7 +68,7 @@ class Client:
     def note_declaration(self, queue: str, arguments: dict[str, Any]) -> None:
         self._arguments[queue] = arguments
 
-    def resume(self, earlier: "Client") -> None:
+    def resume(self, earlier: Client) -> None:
         """Continue the work of an earlier client after a restart."""
         self._has_restarted = True
         self._returned = earlier._returned

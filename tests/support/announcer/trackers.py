@@ -166,7 +166,7 @@ class HttpTracker:
         self.max_open = max(self.max_open, self.open)
         try:
             await self.answer_all(reader, writer, self.connections)
-        except (ConnectionError, asyncio.IncompleteReadError):
+        except ConnectionError, asyncio.IncompleteReadError:
             pass  # the client has left
         finally:
             self.open -= 1

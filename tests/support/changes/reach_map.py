@@ -112,7 +112,7 @@ def _place_probes(checkout: Checkout, lines: Mapping[str, set[int]]) -> dict[int
 def _load(file: Path, default):
     try:
         return pickle.loads(file.read_bytes())  # noqa: S301 - our own file
-    except (OSError, EOFError, AttributeError, ImportError, pickle.UnpicklingError):
+    except OSError, EOFError, AttributeError, ImportError, pickle.UnpicklingError:
         return default
 
 

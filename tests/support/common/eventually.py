@@ -4,12 +4,9 @@ import asyncio
 import inspect
 import time
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-async def eventually(check: Callable[[], T | Awaitable[T]], *, within: float = 120.0, every: float = 0.02) -> T:
+async def eventually[T](check: Callable[[], T | Awaitable[T]], *, within: float = 120.0, every: float = 0.02) -> T:
     """Call `check` until it returns a true value, and return that value.
 
     `within` (seconds) is a deadline for a busy machine, not an expected duration. Failed assertions are retried too.

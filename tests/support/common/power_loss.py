@@ -76,7 +76,7 @@ class PowerLossDisk:
         self._pending: list[Callable[[dict[str, Inode]], None]] = []
         self._directories: set[str] = {""}
 
-    def after_power_loss(self, chance: random.Random | None = None) -> "PowerLossDisk":
+    def after_power_loss(self, chance: random.Random | None = None) -> PowerLossDisk:
         """Return the disk after a reboot. With `chance`, some unsynced data survives, possibly torn."""
         with self.lock:
             self.crashed = True
@@ -92,7 +92,7 @@ class PowerLossDisk:
             disk._directories = set(self._directories)
             return disk
 
-    def after_kill(self) -> "PowerLossDisk":
+    def after_kill(self) -> PowerLossDisk:
         """Treat the interruption as the end of the process instead: unsynced data stays, and is still unsynced."""
         self.crashed, self.crash_at = False, None
         return self
@@ -192,7 +192,7 @@ class PowerLossDisk:
             self._durable = dict(self._names)
             self._pending.clear()
 
-    def barrier(self) -> "PowerLossBarrier":
+    def barrier(self) -> PowerLossBarrier:
         return PowerLossBarrier(self)
 
     def sync_all(self) -> None:

@@ -33,7 +33,7 @@ class AttachedClient:
         assert accepted == len(samples), f"{accepted} of {len(samples)}"
 
     @asynccontextmanager
-    async def subscribed(self, uri: str) -> AsyncIterator["Reading"]:
+    async def subscribed(self, uri: str) -> AsyncIterator[Reading]:
         """Subscribe to a URI or pattern and yield the stream of samples."""
         request = pb.DeclareSubscriberRequest(client=self.client, uri=uri, slow=pb.SLOW_HOLD)
         declared = await self.stub.DeclareSubscriber(request)

@@ -88,7 +88,7 @@ class Recorder(Listener):
 class SimNode:
     """A node and its network address."""
 
-    def __init__(self, net: "SimNet", address: str, settings: NodeSettings, random: Random) -> None:
+    def __init__(self, net: SimNet, address: str, settings: NodeSettings, random: Random) -> None:
         self.net = net
         self.address = address
         self.listener = Recorder()

@@ -163,7 +163,7 @@ class KubeClient:
             try:
                 async for change in self._list_and_watch(known, kind, namespace, labels):
                     yield change
-            except (aiohttp.ClientError, KubeError, TimeoutError, OSError, ValueError):
+            except aiohttp.ClientError, KubeError, TimeoutError, OSError, ValueError:
                 await asyncio.sleep(0.5)
 
     async def _list_and_watch(

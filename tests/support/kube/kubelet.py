@@ -62,7 +62,7 @@ class Kubelet:
         with suppress(KubeError):
             await self.client.create("StorageClass", "", STORAGE_CLASS)
 
-    async def _follow(self, kind: str, handler: "StatusCallback") -> None:
+    async def _follow(self, kind: str, handler: StatusCallback) -> None:
         async for change in self.client.watch(kind):
             try:
                 await handler(change)

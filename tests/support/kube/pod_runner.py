@@ -25,7 +25,7 @@ RESTART_SECONDS = (0.2, 1.0, 2.0, 5.0, 5.0, 5.0, 30.0)
 class PodRunner:
     """Manages a pod from binding to deletion."""
 
-    def __init__(self, client: KubeClient, network: "PodNetwork", volumes: "Volumes", hosts: Path, pod: Body) -> None:
+    def __init__(self, client: KubeClient, network: PodNetwork, volumes: Volumes, hosts: Path, pod: Body) -> None:
         self.client = client
         self.network = network
         self.volumes = volumes
@@ -65,7 +65,7 @@ class PodRunner:
                 await self.client.delete("Pod", self.namespace, self.name, **precondition)
             except KubeError:
                 break
-            except (aiohttp.ClientError, TimeoutError):
+            except aiohttp.ClientError, TimeoutError:
                 await asyncio.sleep(0.5)
             else:
                 break
@@ -106,7 +106,7 @@ class PodRunner:
         while True:
             try:
                 return await self.volumes.prepare(self.pod, self.pod_directory)
-            except (aiohttp.ClientError, KubeError, TimeoutError):
+            except aiohttp.ClientError, KubeError, TimeoutError:
                 await asyncio.sleep(0.5)
 
     async def _monitor(self, box: Sandbox) -> int:
@@ -136,14 +136,14 @@ class PodRunner:
         try:
             async with self.client.session.get(url, headers={"Authorization": ""}, timeout=PROBE_TIMEOUT) as response:
                 return response.status < 400
-        except (aiohttp.ClientError, TimeoutError):
+        except aiohttp.ClientError, TimeoutError:
             return False
 
     async def _connects(self, port: int) -> bool:
         try:
             async with asyncio.timeout(2):
                 _, writer = await asyncio.open_connection(self.address, port)
-        except (OSError, TimeoutError):
+        except OSError, TimeoutError:
             return False
         writer.close()
         return True
@@ -177,7 +177,7 @@ class PodRunner:
                 )
             except KubeError:
                 return  # it is deleted
-            except (aiohttp.ClientError, TimeoutError):
+            except aiohttp.ClientError, TimeoutError:
                 await asyncio.sleep(0.5)
             else:
                 return

@@ -29,7 +29,7 @@ RETRY_SECONDS = 120
 async def completes(command: Awaitable[None]) -> bool:
     try:
         await command
-    except (IncompleteError, NotStoredError):
+    except IncompleteError, NotStoredError:
         return False
     return True
 

@@ -88,7 +88,7 @@ class FakeServer:
 
 
 class FakeValkey(FakeServer):
-    def __init__(self, host: str, master: "FakeValkey | None" = None) -> None:
+    def __init__(self, host: str, master: FakeValkey | None = None) -> None:
         super().__init__(host)
         self.master = None
         self.followers = []
@@ -111,7 +111,7 @@ class FakeValkey(FakeServer):
     def written(self) -> set[str]:
         return set().union(*self.sets.values())
 
-    def follow(self, master: "FakeValkey | None") -> None:
+    def follow(self, master: FakeValkey | None) -> None:
         """Become a master, or a replica that discards its own data."""
         if self.master:
             self.master.followers.remove(self)
@@ -126,7 +126,7 @@ class FakeValkey(FakeServer):
             return 0.0
         return self._wait_seconds(*command[1:])
 
-    def _online(self) -> list["FakeValkey"]:
+    def _online(self) -> list[FakeValkey]:
         return [each for each in self.followers if each.is_running and each.link == "online"]
 
     def _lags(self) -> list[float]:
@@ -238,7 +238,7 @@ class FakeClusterNode(FakeValkey):
         self.slots = []
         self.is_cut_off = False
 
-    def learn(self, master: "FakeClusterNode", *replicas: "FakeClusterNode", slots: int = SLOTS) -> None:
+    def learn(self, master: FakeClusterNode, *replicas: FakeClusterNode, slots: int = SLOTS) -> None:
         self.slots = [[0, slots - 1, *([each.host, PORT] for each in (master, *replicas))]]
 
     def _cluster(self, _):

@@ -33,7 +33,7 @@ class MemoryCompactor:
         for kind, segments in self.contents.items():
             self.lists[kind] = [self._add(kind.value, list(segment)) for segment in segments]
 
-    def __enter__(self) -> "MemoryCompactor":
+    def __enter__(self) -> MemoryCompactor:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -46,7 +46,7 @@ class SavedLoggers:
                 logger.setLevel(level)
 
     def _have_changed(self) -> bool:
-        return any(map(ne, map(settings_of, self._loggers), self._settings))
+        return any(map(ne, map(settings_of, self._loggers), self._settings, strict=False))
 
 
 LOGGERS = SavedLoggers()

@@ -353,7 +353,7 @@ def test_synced_changes_survive_power_loss_at_every_disk_operation(monkeypatch, 
         try:
             with writer(disk) as index:
                 confirmed.run(index)
-        except (OSError, StoreFailedError):
+        except OSError, StoreFailedError:
             pass
         return disk, confirmed
 

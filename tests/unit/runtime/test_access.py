@@ -26,7 +26,7 @@ def rule(principal, *methods):
 def allowed(caller, method, *rules, operator="operator.forebay"):
     try:
         Authorizer(lambda: rules, operator).check(caller, method)
-    except (PermissionDeniedError, UnauthenticatedError):
+    except PermissionDeniedError, UnauthenticatedError:
         return False
     return True
 

@@ -39,7 +39,7 @@ class RunObjects:
     They are left out of `pods`, so that they do not block a new run.
     """
 
-    def without_lost_drivers(self, now: datetime) -> "RunObjects":
+    def without_lost_drivers(self, now: datetime) -> RunObjects:
         """Return a copy in which unfinished Spark driver pods on lost nodes are moved from `pods` to `lost`.
 
         A new run can then start while such a driver may still be running on its unreachable node. Use this only for a

@@ -175,7 +175,7 @@ def _decoded(secret: Body, data: Mapping[str, bytes]) -> StoredConfig:
             encoding = Encoding(data.get(DOCUMENT, b""))
             document = decode(1, encoding.document)
         return StoredConfig(secret, revision, composed(document.manifests, document.secrets), encoding)
-    except (InvalidArgumentError, KeyError, TypeError):
+    except InvalidArgumentError, KeyError, TypeError:
         return StoredConfig(secret, revision)
 
 

@@ -11,13 +11,13 @@ class PeerRecords(NamedTuple):
     """Concatenated endpoints, 6 or 18 bytes each."""
     clients: list[bytes]
     """Each peer's id, followed by its key."""
-    seen: "array[float]"
+    seen: array[float]
     """Each peer's last announce, in monotonic seconds."""
     seeders: int
     paused: frozenset[bytes]
     """Endpoints of partial seeds."""
 
-    def since(self, before: float) -> "PeerRecords":
+    def since(self, before: float) -> PeerRecords:
         """Return a copy without the peers last seen before `before`."""
         if not self.seen or min(self.seen) >= before:
             return self
@@ -45,7 +45,7 @@ class SwarmRecord(NamedTuple):
         """Number of peers."""
         return sum(len(peer_records.seen) for peer_records in self.families)
 
-    def since(self, before: float) -> "SwarmRecord":
+    def since(self, before: float) -> SwarmRecord:
         """Return a copy without the peers last seen before `before`."""
         v4, v6 = self.families
         return self._replace(families=(v4.since(before), v6.since(before)))

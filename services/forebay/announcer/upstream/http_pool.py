@@ -53,7 +53,7 @@ class HttpPool:
         while (reused := self._take(origin)) is not None:
             try:
                 return await self._exchange(reused, origin, request)
-            except (HttpError, OSError):
+            except HttpError, OSError:
                 # If the tracker closed an idle connection just as we reused it, try another instead of failing.
                 if not reused.received_nothing:
                     raise

@@ -138,7 +138,7 @@ def retry_after(value: str, wall: float) -> float | None:
         return float(value)
     try:
         return max(0.0, parsedate_to_datetime(value).timestamp() - wall)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
 
 

@@ -97,7 +97,7 @@ def _key(key: bytes) -> bytes:
         return key or bytes(4)
     try:
         return int(key, 16).to_bytes(4)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return zlib.crc32(key).to_bytes(4)
 
 

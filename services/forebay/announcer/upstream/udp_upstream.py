@@ -107,7 +107,7 @@ class UdpUpstream:
         pooled.users += 1
         try:
             yield pooled.channel
-        except (OSError, asyncio.CancelledError):
+        except OSError, asyncio.CancelledError:
             # A connected socket keeps its source address, which this machine may no longer have.
             pooled.expires = -math.inf
             if pooled.has_alternatives:

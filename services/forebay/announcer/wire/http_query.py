@@ -139,7 +139,7 @@ def read_refresh(query: bytes) -> tuple[bytes, bytes, bytes, bool, int | None] |
         info_hash = _decoded_hash(info_hash)
         peer_id = percent_decode(peer_id)
         port = int(port).to_bytes(2)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return None
     if len(peer_id) != 20:
         return None

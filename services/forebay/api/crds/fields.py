@@ -24,7 +24,7 @@ class FieldType(NamedTuple):
         return next((entry for entry in self.metadata if isinstance(entry, ValueType)), None)
 
     @property
-    def item(self) -> "FieldType | None":
+    def item(self) -> FieldType | None:
         """The type of the list's items, or None if the field is not a list."""
         return unwrap(get_args(self.type)[0]) if get_origin(self.type) is tuple else None
 

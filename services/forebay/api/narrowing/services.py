@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from fnmatch import fnmatchcase
-from typing import Any, TypeVar
+from typing import Any
 
 from forebay.api.access.expansion import ADMIT_NOBODY, expanded, rules_of
 from forebay.api.access.methods import WHOLE, forms
@@ -18,11 +18,8 @@ from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
 from forebay.api.v1alpha1.router import MAX_NAMES, MAX_RULES, DomainAccess, NameAccess
 from forebay.api.v1alpha1.store_grant import MAX_GRANTS, MAX_PATTERNS, Grant, covers
 
-R = TypeVar("R", bound=Resource)
-M = TypeVar("M", bound=Model)
 
-
-def narrowed_service(previous: R, spec: Any) -> R:
+def narrowed_service[R: Resource](previous: R, spec: Any) -> R:
     """Return a service without the access that a new, possibly invalid `spec` removes.
 
     Its other settings keep their previous values, apart from the passwords and TLS settings of an NNTP listener.
@@ -91,7 +88,7 @@ def _common_domains(previous: Sequence[DomainAccess], stated: Sequence[DomainAcc
     return _common_rules(previous, stated, "domain", "principals", MAX_NAMES, nobody)[:MAX_RULES]
 
 
-def _common_rules(
+def _common_rules[M: Model](
     previous: Sequence[M], stated: Sequence[M], subject: str, objects: str, max_objects: int, nobody: M
 ) -> tuple[M, ...]:
     """Return rules that allow only what both lists of rules allow.

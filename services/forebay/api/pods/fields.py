@@ -1,8 +1,8 @@
 """Helps to build Kubernetes objects without empty fields, which is the form that the API server returns."""
 
-from typing import Any, TypeAlias
+from typing import Any
 
-Body: TypeAlias = dict[str, Any]
+type Body = dict[str, Any]
 """A Kubernetes object, or part of one, as JSON."""
 
 

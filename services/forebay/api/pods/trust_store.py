@@ -37,7 +37,7 @@ def trusted_certificates(files: Iterable[Path]) -> list[bytes]:
         try:
             own = read_certificates(file)
             ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=b"".join(own).decode())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             problem = "does not hold valid PEM certificates" if file.exists() else "does not exist"
             raise ValueError(f"{file.parent.name}/{file.name} {problem}; put the CA's certificate there") from None
         certificates += own

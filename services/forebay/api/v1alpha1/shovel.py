@@ -1,7 +1,7 @@
 """The Shovel resource: moves messages from one service to another."""
 
 from datetime import timedelta
-from typing import Annotated, ClassVar, Literal, TypeAlias
+from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Items, Model
 from forebay.api.rules import AtLeastOne, AtMostOne, Distinct, ExactlyOne, NotEqual, Rule, Transition
@@ -291,9 +291,9 @@ class OutfeedDestination(Model):
         return ("Offer",)
 
 
-SourceEndpoint: TypeAlias = StoreSource | ConduitSource | RouterSource
-DestinationEndpoint: TypeAlias = StoreDestination | ConduitDestination | RouterDestination | OutfeedDestination
-Endpoint: TypeAlias = SourceEndpoint | DestinationEndpoint
+SourceEndpoint = StoreSource | ConduitSource | RouterSource
+DestinationEndpoint = StoreDestination | ConduitDestination | RouterDestination | OutfeedDestination
+Endpoint = SourceEndpoint | DestinationEndpoint
 
 
 class ShovelSource(Model):

@@ -32,7 +32,7 @@ class PolicyTarget(StrEnum):
     QUORUM_QUEUES = "QuorumQueues"
     EXCHANGES = "Exchanges"
 
-    def includes(self, other: "PolicyTarget") -> bool:
+    def includes(self, other: PolicyTarget) -> bool:
         """Return whether a policy with this target applies to every kind of object that the target `other` covers."""
         if self is PolicyTarget.QUEUES:
             return other not in (PolicyTarget.ALL, PolicyTarget.EXCHANGES)

@@ -139,7 +139,7 @@ class ChannelFeeder:
         """
         return bool(self._journaled and not self._interrupted and not self._journaled.secure(self._unconfirmed()))
 
-    async def _makes_progress(self, following: "asyncio.Future[None]", grace: float) -> bool:
+    async def _makes_progress(self, following: asyncio.Future[None], grace: float) -> bool:
         """Return whether the channel makes progress, or the stream of offers ends, within `grace` seconds.
 
         Progress is a response from the outfeed, or skipping an article that is missing or unreadable.

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import asdict
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 import structlog
 
@@ -19,7 +19,6 @@ from forebay.util.extras import install_hint
 if TYPE_CHECKING:
     from forebay.client.bridge import Bridge
 
-T = TypeVar("T")
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -61,7 +60,7 @@ async def run_bridge(options: BridgeOptions) -> None:
     log.info("bridge stopped", **asdict(bridge.counters))
 
 
-def build_bridge(options: BridgeOptions) -> "Bridge":
+def build_bridge(options: BridgeOptions) -> Bridge:
     """Create the bridge. Raises `InputError`, `BridgeSettingError`."""
     from forebay.client.bridge import Bridge, BridgeSettings, ZenohSettings
 
@@ -84,7 +83,7 @@ def parse_key(text: str) -> tuple[int, bytes]:
     return int(number), Path(file).read_bytes()
 
 
-def as_input_error(make: Callable[[], T]) -> T:
+def as_input_error[T](make: Callable[[], T]) -> T:
     """Return `make()`, converting an invalid node setting to `InputError`."""
     try:
         return make()

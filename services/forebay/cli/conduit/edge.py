@@ -115,7 +115,7 @@ async def _embedded_node(
                 yield node
             finally:
                 is_running = False
-    except (TimeoutError, ConduitError):
+    except TimeoutError, ConduitError:
         if not refusals:
             raise
     if refusals:

@@ -35,9 +35,7 @@ class LocalSource:
 
     interval = 2.0
 
-    def __init__(
-        self, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
-    ) -> None:
+    def __init__(self, group: ServiceGroup, hosting: HostOptions, *runners: LocalArchives | LocalCompactions) -> None:
         self.title = f"forebay up · {hosting.data}"
         self._group = group
         self._hosting = hosting
@@ -89,13 +87,13 @@ def _specs_of(service: Ref, manifests: Sequence[dict[str, Any]]) -> Iterator[tup
             parent = ref.sibling(kind.parent, kind.parent_of(manifest.spec).name)
             if not (kind.is_service or kind.parent) or service in (ref, parent):
                 yield ref, dict(manifest.spec)
-        except (AttributeError, KeyError, TypeError, ValueError):
+        except AttributeError, KeyError, TypeError, ValueError:
             continue  # the service has refused it, and reports that
 
 
 @asynccontextmanager
 async def open_console(
-    address: Address | None, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
+    address: Address | None, group: ServiceGroup, hosting: HostOptions, *runners: LocalArchives | LocalCompactions
 ) -> AsyncIterator[str]:
     """Run the web console for the duration of the `async with` block, and yield its URL.
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TypeVar, get_args
+from typing import get_args
 
 from forebay.api import read_objects
 from forebay.api.kinds import RESOURCE_KINDS
@@ -22,7 +22,6 @@ ALL_KINDS = sorted(SERVICES, key=lambda kind: kind != "Outfeed")
 
 The first kind takes precedence over the others. That is Outfeed, because such a name has always meant an Outfeed.
 """
-S = TypeVar("S", bound=Service)
 
 
 class ServiceNotFoundError(InputError):
@@ -103,7 +102,7 @@ def _find_by_name(kubectl: Kubectl, name: str, kinds: Sequence[str]) -> Service:
     raise ServiceNotFoundError(kinds, name, [resource.name for resource in found])
 
 
-def get_service(kubectl: Kubectl, model: type[S], name: str) -> S:
+def get_service[S: Service](kubectl: Kubectl, model: type[S], name: str) -> S:
     """Return a service by kind and name. Raises `KubectlError`, or `InputError` if it does not exist."""
     kind = model.__name__
     found = [Resource(body) for body in kubectl.items(PLURALS[kind])]
@@ -113,7 +112,7 @@ def get_service(kubectl: Kubectl, model: type[S], name: str) -> S:
     raise ServiceNotFoundError([kind], name, [resource.name for resource in found])
 
 
-def as_model(model: type[S], found: Resource) -> S:
+def as_model[S: Service](model: type[S], found: Resource) -> S:
     """Parse a resource, filling in defaults. Raises `KubectlError` if this version cannot parse it."""
     reading = read_objects([found.body])[0]
     if not isinstance(reading.resource, model):

@@ -52,7 +52,7 @@ def secret_files(secret: Object) -> dict[str, bytes]:
     data: Mapping[str, str] = secret.body.get("data") or {}
     try:
         return {file: base64.b64decode(data[file], validate=True) for file in FILES}
-    except (KeyError, binascii.Error):
+    except KeyError, binascii.Error:
         raise KubectlError(
             f"Secret {secret.name} does not hold {', '.join(FILES)}", "Delete the Secret; the operator recreates it."
         ) from None

@@ -114,7 +114,7 @@ def read_login(kubectl: Kubectl, user: Resource) -> TeamLogin:
         permissions = user.spec.get("permissions") or [{}]
         virtual_host = permissions[0].get("virtualHost", DEFAULT_HOST)
         return TeamLogin(user.name, virtual_host, host, int(port), defaults, secret_files(secret))
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         problem = f"Secret {name} lacks the Store's address or the annotation {ANNOTATION}"
         raise KubectlError(problem, "Have the operator upgraded to the plugin's version.") from None
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from typing import Self, TypeVar
+from typing import Self
 
 from forebay.api.kinds import RESOURCE_KINDS
 from forebay.cli.errors import InputError
@@ -11,7 +11,6 @@ from forebay.cli.kubectl.objects import Pod, Resource
 
 CHILDREN = [name for name, kind in RESOURCE_KINDS.items() if kind.parent_field]
 """The resource kinds that belong to a parent resource, and appear below it in `kubectl forebay status`."""
-T = TypeVar("T", Pod, Resource)
 
 
 @dataclass(frozen=True)
@@ -20,9 +19,9 @@ class Branch:
 
     resource: Resource
     pods: Sequence[Pod] = ()
-    children: Sequence["Branch"] = ()
+    children: Sequence[Branch] = ()
 
-    def walk(self) -> Iterator["Branch"]:
+    def walk(self) -> Iterator[Branch]:
         """Yield this branch and all its descendants."""
         yield self
         for child in self.children:
@@ -71,5 +70,5 @@ def _children(inventory: Inventory, key: tuple[str, str, str]) -> list[Resource]
     return sorted(found, key=lambda child: (CHILDREN.index(child.kind), child.name))
 
 
-def _by_name(objects: Sequence[T]) -> list[T]:
+def _by_name[T: (Pod, Resource)](objects: Sequence[T]) -> list[T]:
     return sorted(objects, key=lambda resource: resource.name)

@@ -53,7 +53,7 @@ class LocalFeed:
         return paced(articles, self.pace, SystemClock()) if self.pace else articles
 
     async def _follow(
-        self, client: OutfeedClient, offering: "asyncio.Future[None]", display: Display, until_delivered: bool
+        self, client: OutfeedClient, offering: asyncio.Future[None], display: Display, until_delivered: bool
     ) -> None:
         async for response in client.watch(interval=POLL_SECONDS):
             self.peers = response.peers

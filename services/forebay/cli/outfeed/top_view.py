@@ -166,7 +166,7 @@ async def watch_peers(watch: TopOptions, addresses: Sequence[str], tls: Path | N
         stdout().print(TopTable(view.samples.rows()))
 
 
-async def _follow(watch: TopOptions, address: str, tls: Path | None, view: "_View") -> None:
+async def _follow(watch: TopOptions, address: str, tls: Path | None, view: _View) -> None:
     async with OutfeedClient.connect(address, tls) as client:
         await client.peers(*watch.names)
         while True:
@@ -181,7 +181,7 @@ async def _follow(watch: TopOptions, address: str, tls: Path | None, view: "_Vie
                 await asyncio.sleep(error.retry_after or RETRY_SECONDS)
 
 
-async def _sample(watch: TopOptions, client: OutfeedClient, address: str, view: "_View") -> None:
+async def _sample(watch: TopOptions, client: OutfeedClient, address: str, view: _View) -> None:
     """Display each peer status update of one outfeed until its stream ends. With `--once`, stop after two updates."""
     count = 0
     async for response in client.watch(*watch.names, interval=watch.interval):

@@ -94,7 +94,7 @@ def table_rows(figures: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
 
 
 @contextmanager
-def _spawn(command: Sequence[str]) -> Iterator["subprocess.Popen[str]"]:
+def _spawn(command: Sequence[str]) -> Iterator[subprocess.Popen[str]]:
     """Start a child process and forward SIGTERM to it."""
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
 

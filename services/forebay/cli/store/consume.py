@@ -37,7 +37,7 @@ class ConsumeLimits:
     """Stop after this many seconds without a message; None to wait indefinitely."""
     prefetch: int = 256
 
-    def capped_at_prefetch(self) -> "ConsumeLimits":
+    def capped_at_prefetch(self) -> ConsumeLimits:
         """Return a copy whose message count is at most `prefetch`.
 
         A consumer that acknowledges nothing would never receive more messages than that.

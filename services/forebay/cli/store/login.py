@@ -58,14 +58,15 @@ def chosen_host(address: str) -> str:
     return parse_destination(address, has_tls=True, virtual_host=option).virtual_host or DEFAULT_HOST
 
 
-def connect(address: str, tls: Path | None, **options: Any) -> "Store":
+def connect(address: str, tls: Path | None, **options: Any) -> Store:
     """Create a Store client with the login and virtual host from the command line or the environment.
 
     The arguments are those of `Store.connect`.
     """
     from forebay.client.store.client import Store
 
-    return Store.connect(address, tls, **options | _login_from_environment(address, tls) | dict(_options.get() or {}))
+    options |= _login_from_environment(address, tls) | dict(_options.get() or {})
+    return Store.connect(address, tls, **options)
 
 
 def _login_from_environment(address: str, tls: Path | None) -> dict[str, str]:

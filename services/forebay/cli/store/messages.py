@@ -111,7 +111,7 @@ def unabridged_table(deliveries: Sequence[pb.Delivery]) -> Iterator[str]:
         for at, column in enumerate(COLUMNS[:-1])
     ]
     for row in rows:
-        yield " ".join([*map(format, row, formats), row[-1]])
+        yield " ".join([*map(format, row, formats, strict=False), row[-1]])
 
 
 def _printable(body: bytes) -> str:

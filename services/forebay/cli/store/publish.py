@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from forebay.cli.blocking_input import check_readable, in_daemon_thread, open_input, read_input
 from forebay.cli.errors import IncompleteError, InputError
@@ -31,8 +31,6 @@ from forebay.client.store.publish_window import MAX_MESSAGE_BYTES
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.plurals import Count
 from forebay.util.qualified_names import qualify, split
-
-B = TypeVar("B", bytes, bytearray)
 
 READ_BYTES = 256 * 1024
 BODY_REMEDY = "The arguments after the routing key are files. To publish text, write --body before it."
@@ -136,7 +134,7 @@ def _line_batches(path: Path) -> Iterator[list[bytes]]:
         yield [bytes(rest).removesuffix(b"\r")]
 
 
-def _checked(body: B, path: Path) -> B:
+def _checked[B: (bytes, bytearray)](body: B, path: Path) -> B:
     if len(body) > MAX_MESSAGE_BYTES:
         raise InputError(f"{path}: a message exceeds the limit of any store, {MAX_MESSAGE_BYTES} bytes", "Split it.")
     return body
@@ -199,7 +197,7 @@ async def _send_all(publisher: Publisher, template: MessageTemplate, batches: As
     try:
         async for batch in batches:
             await publisher.send([template.build(body) for body in batch])
-    except (InputError, OSError):
+    except InputError, OSError:
         # Wait for the messages that were read before the error, so that the counts include them.
         await publisher.settled(publisher.next_number - 1)
         raise

@@ -4,7 +4,7 @@ import asyncio
 import math
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 import grpc
 from grpc.aio import AioRpcError
@@ -318,10 +318,7 @@ class DeclareResponse(Protocol):
     declaration: int
 
 
-A = TypeVar("A", bound=DeclareResponse)
-
-
-class UnaryDeclaration(Generic[A]):
+class UnaryDeclaration[A: DeclareResponse]:
     """A declaration that is made with a single gRPC call, and needs no stream.
 
     Examples are a resource (a URI with a numeric ID) and a liveliness token.

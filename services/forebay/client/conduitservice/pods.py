@@ -136,7 +136,7 @@ class Pods:
         """
         return await self._locate(name, purpose, _ask_all if purpose is Purpose.DELETE else _search)
 
-    async def copies_to_consume(self, name: str) -> AsyncGenerator[ClientChannel, None]:
+    async def copies_to_consume(self, name: str) -> AsyncGenerator[ClientChannel]:
         """Yield a channel to each pod that has a durable subscription named `name`.
 
         The pods that answer quickly come first. Slower pods are waited for only if the caller keeps iterating, which it

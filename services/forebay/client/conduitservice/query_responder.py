@@ -32,7 +32,7 @@ class QueryResponder:
     last = False
 
     def __init__(
-        self, uri: str, answer: Answer, forget: Callable[["QueryResponder"], None], cut: StreamLostCallback
+        self, uri: str, answer: Answer, forget: Callable[[QueryResponder], None], cut: StreamLostCallback
     ) -> None:
         """Prepare to answer peers' queries for `uri` with the function `answer`.
 

@@ -53,7 +53,7 @@ class Subscription:
     def __init__(
         self,
         request: Callable[[], pb.DeclareSubscriberRequest],
-        forget: Callable[["Subscription"], Awaitable[pb.UndeclareResponse | None]],
+        forget: Callable[[Subscription], Awaitable[pb.UndeclareResponse | None]],
         cut: StreamLostCallback,
     ) -> None:
         """Create a subscription. The function `request` builds the gRPC request that declares it on the node.

@@ -2,13 +2,11 @@
 
 import asyncio
 from collections.abc import AsyncIterable, Iterable, Sequence
-from typing import TypeVar
 
 from forebay.client.errors import ArticleTooLargeError
 from forebay.client.settings import OfferSettings
 
 Articles = Iterable[bytes] | AsyncIterable[bytes]
-A = TypeVar("A")
 
 READ_AHEAD = 2
 """Number of batches of articles that the client buffers from the application's iterable before it stops reading."""
@@ -19,7 +17,7 @@ It keeps a request within gRPC's message size limit, even if the setting `batch_
 """
 
 
-def check_articles(articles: A) -> A:
+def check_articles[A](articles: A) -> A:
     """Check that `articles` is not one bare article, and return it unchanged.
 
     Raises `TypeError` for bytes or text, because iterating over those would yield single bytes or characters.

@@ -58,7 +58,7 @@ class _GuardedCall:
     None until the watch starts. It is also None if the call goes through a mirror, because the mirror then ends the
     call itself.
     """
-    reading_headers: "asyncio.Task[None] | None" = None
+    reading_headers: asyncio.Task[None] | None = None
 
 
 class CallGuard:
@@ -219,7 +219,7 @@ class CallGuard:
             watch = SuccessorWatch(primary, self._bootstrap, self._connect, self._leave)
             self._watches[primary] = self._start(watch.run(), "successor watch")
 
-    def _start(self, work: Coroutine[Any, Any, None], name: str) -> "asyncio.Task[None]":
+    def _start(self, work: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
         task = asyncio.create_task(work, name=name)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)

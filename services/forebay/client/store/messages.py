@@ -4,15 +4,13 @@ import math
 from collections.abc import Iterable, Iterator, Mapping
 from io import BytesIO
 from itertools import chain, islice
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from forebay.client.chunks import chunks
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import MAX_UINT32, Body, Seconds, as_bytes, as_integer, as_name, as_seconds
 from forebay.util.misuse import MisuseError
 from forebay.util.qualified_names import qualify, split
-
-T = TypeVar("T")
 
 MAX_DELAY_SECONDS = 3650 * 86_400
 MAX_TTL_SECONDS = 2**53 // 1000
@@ -113,7 +111,7 @@ def serialize(message: pb.Message) -> bytes:
         ) from None
 
 
-def check_messages(messages: T) -> T:
+def check_messages[T](messages: T) -> T:
     """Return `messages` unchanged, after checking that the caller has not passed a single message or body.
 
     Raises `TypeError` in that case.

@@ -126,7 +126,7 @@ class Worker:
 
         Only cancellations beyond it are meant for the worker.
 
-        It can be above 0 because, before Python 3.13, a failing `TaskGroup` leaves a cancellation request on its task.
+        It is above 0 if the program has caught an earlier cancellation without calling `uncancel`.
         """
         self._ended = False
         self._end_signal = EndSignal()
@@ -288,13 +288,13 @@ class Worker:
             self._wakeup.clear()
             await self._wakeup.wait()
 
-    def _job_ended(self, job: "asyncio.Task[None]") -> None:
+    def _job_ended(self, job: asyncio.Task[None]) -> None:
         self._jobs.discard(job)
         self._late.discard(job)
         self._deadlines.remove(job)
         self._wakeup.set()
 
-    def _time_out(self, task: "asyncio.Task[None]", series: JobSeries, seconds: float) -> None:
+    def _time_out(self, task: asyncio.Task[None], series: JobSeries, seconds: float) -> None:
         """Fail a job that has run for the `ackTimeout`, and free its slot. A settled job only loses its slot."""
         series.close()
         job = series.job
@@ -402,13 +402,13 @@ class Worker:
         try:
             await self._handle(series)
             has_succeeded = True
-        except (Exception, asyncio.CancelledError):
+        except Exception, asyncio.CancelledError:
             if self._is_ignored(series):
                 return
             job = series.job
             log.exception("the handler failed", address=job.address, position=job.position, deliveries=job.deliveries)
             await self._pace_retry(job)
-        except (ForcedExit, GeneratorExit):
+        except ForcedExit, GeneratorExit:
             raise
         except BaseException as error:  # noqa: BLE001 `run` raises it
             self._exit = error

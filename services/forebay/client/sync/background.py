@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import CancelledError
 from functools import partial
 from types import TracebackType
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self, TypeVar
 
 from forebay.client.channels import parse_target
 from forebay.client.errors import ClientError, ClosedError
@@ -25,7 +25,6 @@ from forebay.runtime.closing import Closing
 from forebay.runtime.ending import is_successful
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
 
-C = TypeVar("C", bound=Closing)
 T = TypeVar("T")
 
 DEFAULT_TIMEOUT = 30.0
@@ -101,7 +100,7 @@ class BackgroundLoop:
 LOOP = BackgroundLoop()
 
 
-async def _with_timeout(call: Callable[[], Awaitable[T]], seconds: float | None, context: Callable[[], str]) -> T:
+async def _with_timeout[T](call: Callable[[], Awaitable[T]], seconds: float | None, context: Callable[[], str]) -> T:
     try:
         async with asyncio.timeout(None if seconds == math.inf else seconds):
             return await call()
@@ -111,7 +110,7 @@ async def _with_timeout(call: Callable[[], Awaitable[T]], seconds: float | None,
         ) from None
 
 
-class SyncClient(ABC, Generic[C]):
+class SyncClient[C: Closing](ABC):
     """Base class of the blocking clients, each of which wraps an asyncio client.
 
     The asyncio client is created on the first call. A blocking client can be pickled.
@@ -187,7 +186,7 @@ class SyncClient(ABC, Generic[C]):
         if self._client is not None:
             LOOP.run(self._client.close, None)
 
-    async def _prepare_end(self, client: C) -> None:
+    async def _prepare_end(self, client: C) -> None:  # noqa: B027 optional
         """Wait for the asyncio client's outstanding work when a `with` block ends without an error.
 
         The client stays open.

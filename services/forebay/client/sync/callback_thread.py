@@ -56,7 +56,7 @@ def _serve(calls: SimpleQueue[_Call | None]) -> None:
         del call  # It may refer to the executor, which ends this thread when it is deleted.
 
 
-def _run(function: Callable[[], T], outcome: Future[T]) -> None:
+def _run[T](function: Callable[[], T], outcome: Future[T]) -> None:
     if outcome.set_running_or_notify_cancel():
         try:
             outcome.set_result(function())

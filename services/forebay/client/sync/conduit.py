@@ -80,7 +80,7 @@ class SyncSubscription(SyncHandle[Subscription]):
 
     pull = blocking(Subscription.pull, "Request the samples that peers have buffered for a pull subscription.")
 
-    def __init__(self, target: Subscription, owner: "SyncAttachment") -> None:
+    def __init__(self, target: Subscription, owner: SyncAttachment) -> None:
         """Wrap an asyncio `Subscription` for use from blocking code.
 
         Applications get this object from `SyncAttachment.subscribe`.
@@ -129,7 +129,7 @@ class SyncDurableConsumer(SyncHandle[Consumer]):
     )
     """Acknowledge a delivery from `receive` or from a `for` loop, and all earlier ones."""
 
-    def __init__(self, target: Consumer, owner: "SyncConduitClient") -> None:
+    def __init__(self, target: Consumer, owner: SyncConduitClient) -> None:
         """Wrap the asyncio `Consumer` of a durable subscription for use from blocking code.
 
         Applications get this object from `SyncConduitClient.consume`.
@@ -180,7 +180,7 @@ class SyncAttachment(SyncHandle[Attachment]):
     token = blocking(Attachment.token, "Declare a liveliness token.")
     undeclare = blocking(Attachment.undeclare, "Withdraw a resource, selection, binding or token.")
 
-    def __init__(self, target: Attachment, owner: "SyncConduitClient") -> None:
+    def __init__(self, target: Attachment, owner: SyncConduitClient) -> None:
         """Wrap an asyncio `Attachment` (a session with a conduit node) for use from blocking code.
 
         Applications get this object from `SyncConduitClient.attach`.
@@ -209,7 +209,7 @@ class SyncAttachment(SyncHandle[Attachment]):
         resource: int | str,
         *,
         reliable: bool | None = None,
-        congestion: "pb.Congestion | None" = None,
+        congestion: pb.Congestion | None = None,
         deadline: Seconds | None = None,
         conduit: int = 0,
         switching: bool = False,
@@ -238,9 +238,9 @@ class SyncAttachment(SyncHandle[Attachment]):
         self,
         resource: int | str,
         *,
-        mode: "pb.SubscriptionMode | None" = None,
+        mode: pb.SubscriptionMode | None = None,
         history: int = 0,
-        slow: "pb.Slow | None" = None,
+        slow: pb.Slow | None = None,
         queued_samples: int = 0,
         period: pb.Period | None = None,
     ) -> SyncSubscription:

@@ -14,7 +14,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 _SECTION = re.compile(r"^(Args|Returns|Yields|Raises):(?:\n .*)+", re.MULTILINE)
 
 
-def describe(call: F, method: Callable[..., Any], doc: str, result: object = ...) -> F:
+def describe[F: Callable[..., Any]](call: F, method: Callable[..., Any], doc: str, result: object = ...) -> F:
     """Make the wrapper `call` look like `method` in help and editors, and return it.
 
     It gets the name and parameters of `method`, and the docstring `doc`. `result`, if given, replaces the return

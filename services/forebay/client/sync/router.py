@@ -9,7 +9,7 @@ from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial, wraps
 from types import TracebackType
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 
 from forebay.client.channels import parse_target
 from forebay.client.errors import ClientError, ClosedError
@@ -28,10 +28,7 @@ from forebay.runtime.closing import Closing
 from forebay.util.callbacks import refuse_awaitable
 from forebay.util.cancellation import detach
 
-T = TypeVar("T")
-P = ParamSpec("P")
-
-_OPEN_PROCESSES: set["SyncProcess"] = set()
+_OPEN_PROCESSES: set[SyncProcess] = set()
 _SEND_ERRORS = """
 
 Raises:
@@ -50,14 +47,14 @@ class _Callback(threading.local):
     It names the `SyncProcess` and the Router thread (message endpoint) that the callback belongs to.
     """
 
-    process: "SyncProcess | None" = None
+    process: SyncProcess | None = None
     thread = ""
 
 
 _CALLBACK = _Callback()
 
 
-def _as_callback(function: Callable[P, T], process: "SyncProcess", thread: str) -> Callable[P, T]:
+def _as_callback[**P, T](function: Callable[P, T], process: SyncProcess, thread: str) -> Callable[P, T]:
     def call(*arguments: P.args, **options: P.kwargs) -> T:
         _CALLBACK.process, _CALLBACK.thread = process, thread
         return function(*arguments, **options)
@@ -65,7 +62,7 @@ def _as_callback(function: Callable[P, T], process: "SyncProcess", thread: str) 
     return without_exit(call)
 
 
-def _after_drain(send: Callable[Concatenate[Thread, P], T]) -> Callable[Concatenate[Thread, P], Awaitable[T]]:
+def _after_drain[**P, T](send: Callable[Concatenate[Thread, P], T]) -> Callable[Concatenate[Thread, P], Awaitable[T]]:
     """Wrap a Router thread's send method so that it first waits for flow control, with `Thread.drain`.
 
     Because the wait comes first, a call that times out has not sent its message.
@@ -132,7 +129,7 @@ class SyncThread(SyncHandle[Thread]):
         "End the thread after the current message, without waiting for that. Its own callbacks may call it.",
     )
 
-    def __init__(self, target: Thread, owner: "SyncProcess") -> None:
+    def __init__(self, target: Thread, owner: SyncProcess) -> None:
         """Wrap an asyncio Router thread (a named message endpoint) for use from blocking code.
 
         Applications get this object from `SyncProcess.thread`.

@@ -29,7 +29,7 @@ from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
 from forebay.runtime.errors import DeadlineExceededError, ForebayError
 from forebay.runtime.grpc.login_metadata import login_metadata
 
-_OPEN_CONSUMERS: set["SyncConsumer"] = set()
+_OPEN_CONSUMERS: set[SyncConsumer] = set()
 
 
 class SyncDelivery(ThreadSafeDelivery):

@@ -68,7 +68,7 @@ class UnreachablePublishers:
                     await publisher.drained()
         except SamplesLostError as error:
             log.warning("an unreachable publisher has lost samples", problem=str(error), remedy=REMEDY)
-        except (TimeoutError, ForebayError):
+        except TimeoutError, ForebayError:
             if not publisher.over:
                 log.warning("an unreachable publisher is closed before its samples are acknowledged", remedy=REMEDY)
         finally:

@@ -31,9 +31,9 @@ STEP_SECONDS = 3 * HANDOVER_SECONDS
 It is reached only if a message handler blocks the event loop.
 """
 
-_CURRENT: ContextVar["SyncWorker | None"] = ContextVar("worker", default=None)
+_CURRENT: ContextVar[SyncWorker | None] = ContextVar("worker", default=None)
 """A context variable with the `SyncWorker` in whose handler the current code runs, or None."""
-_RUNNING: set["SyncWorker"] = set()
+_RUNNING: set[SyncWorker] = set()
 
 log = LibraryLogger(__name__)
 

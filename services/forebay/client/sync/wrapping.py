@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from functools import partial, wraps
 from types import GenericAlias
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, get_args
+from typing import Any, Concatenate, Self, TypeVar, get_args
 
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import is_async
@@ -15,18 +15,16 @@ from forebay.client.sync.method_help import describe
 from forebay.runtime.arguments import Seconds, as_seconds
 from forebay.util.cancellation import detach
 
-A = TypeVar("A")
 T = TypeVar("T")
-P = ParamSpec("P")
 
 
-class SyncHandle(ABC, Generic[A]):
+class SyncHandle[A](ABC):
     """Base class of the objects that a blocking client opens, such as publishers and subscriptions.
 
     Most of their calls use the timeout of that client.
     """
 
-    def __init__(self, target: A, owner: "SyncClient[Any] | SyncHandle[Any]") -> None:
+    def __init__(self, target: A, owner: SyncClient[Any] | SyncHandle[Any]) -> None:
         """Wrap and take ownership of the open asyncio object `target`. Call this on the background event loop."""
         self._target = target
         self._client: SyncClient[Any] = owner._client if isinstance(owner, SyncHandle) else owner
@@ -45,7 +43,7 @@ class SyncHandle(ABC, Generic[A]):
         return self._client._run(lambda: call(self._target))
 
 
-def blocking(
+def blocking[A, **P, T](
     method: Callable[Concatenate[A, P], Awaitable[T]], doc: str, result: object = ...
 ) -> Callable[Concatenate[Any, P], T]:
     """Return a blocking version of the async `method`, which waits up to the client's timeout.
@@ -59,7 +57,9 @@ def blocking(
     return describe(call, method, doc, result)
 
 
-def self_timed(method: Callable[Concatenate[A, P], Awaitable[T]], doc: str) -> Callable[Concatenate[Any, P], T]:
+def self_timed[A, **P, T](
+    method: Callable[Concatenate[A, P], Awaitable[T]], doc: str
+) -> Callable[Concatenate[Any, P], T]:
     """Return a blocking version of an async method that enforces its own `timeout` argument.
 
     The blocking client's general timeout is not applied to the call.
@@ -71,7 +71,7 @@ def self_timed(method: Callable[Concatenate[A, P], Awaitable[T]], doc: str) -> C
     return describe(call, method, doc)
 
 
-def opening(
+def opening[A, **P, T](
     method: Callable[Concatenate[A, P], Awaitable[Any]], handle: Callable[[Any, Any], T]
 ) -> Callable[Concatenate[Any, P], T]:
     """Return a blocking version of an async `method` that opens an object, such as a publisher.
@@ -88,7 +88,7 @@ def opening(
     return call
 
 
-def listing(
+def listing[A, **P, T](
     method: Callable[Concatenate[A, P], AsyncIterator[T]], doc: str
 ) -> Callable[Concatenate[Any, P], Iterator[T]]:
     """Convert an async generator method to a blocking method that returns an ordinary iterator.
@@ -103,7 +103,7 @@ def listing(
     return describe(call, method, doc, GenericAlias(Iterator, item_type))
 
 
-def awaitable(method: Callable[P, T]) -> Callable[P, Awaitable[T]]:
+def awaitable[**P, T](method: Callable[P, T]) -> Callable[P, Awaitable[T]]:
     """Wrap a plain method in a coroutine function, so that `blocking` can run it on the event loop."""
 
     @wraps(method)
@@ -113,7 +113,7 @@ def awaitable(method: Callable[P, T]) -> Callable[P, Awaitable[T]]:
     return call
 
 
-class Receiver(Generic[T]):
+class Receiver[T]:
     """Lets blocking code receive the items of an async stream.
 
     It reads one response ahead in the background, so that a `receive` with a timeout of 0 finds the items that have
@@ -140,7 +140,7 @@ class Receiver(Generic[T]):
             async with asyncio.timeout(seconds):
                 await self._until_filled()
                 item = await anext(self._items, None)
-        except (TimeoutError, ClosedError):
+        except TimeoutError, ClosedError:
             return None
         self._filling = self._filling or detach(self._fill())
         return item
@@ -163,7 +163,7 @@ def refuse_async(name: str, function: Callable[..., object] | None) -> None:
         raise TypeError(f"{name} is {function!r}: use a plain function, or the asyncio client for an async one")
 
 
-def without_exit(function: Callable[P, T]) -> Callable[P, T]:
+def without_exit[**P, T](function: Callable[P, T]) -> Callable[P, T]:
     """Wrap a callback so that `SystemExit` or `KeyboardInterrupt` from it becomes a `ClientError`.
 
     Those exceptions would otherwise stop the event loop that all blocking clients share.

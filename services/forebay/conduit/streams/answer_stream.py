@@ -78,7 +78,7 @@ class AnswerStream:
         self._runtime.advance()
         self._changed.set()
 
-    async def run(self, requests: AsyncIterator[pb.AnswerRequest]) -> AsyncGenerator[pb.AnswerResponse, None]:
+    async def run(self, requests: AsyncIterator[pb.AnswerRequest]) -> AsyncGenerator[pb.AnswerResponse]:
         """Yield responses that carry the peers' queries to the client, and pass its replies on from `requests`.
 
         The first response is empty. Raises `NotFoundError` if the client's session ends, and `UnavailableError` after

@@ -41,7 +41,7 @@ class ConsumeStream:
         self._ended = True
         self._subscription.changed.wake()
 
-    async def run(self) -> AsyncGenerator[pb.ConsumeResponse, None]:
+    async def run(self) -> AsyncGenerator[pb.ConsumeResponse]:
         """Yield responses with the subscription's stored samples. The first response has no samples.
 
         Raises `ServiceError`.

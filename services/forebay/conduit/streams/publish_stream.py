@@ -67,7 +67,7 @@ class PublishStream:
 
     async def run(
         self, opening: pb.PublishRequest, requests: AsyncIterator[pb.PublishRequest]
-    ) -> AsyncGenerator[pb.PublishResponse, None]:
+    ) -> AsyncGenerator[pb.PublishResponse]:
         """Publish the batches of a Publish call, and yield responses with their outcomes.
 
         `opening` is the call's first request, and `requests` yields the later ones. Raises `NotFoundError` if the

@@ -116,7 +116,7 @@ class Publisher:
         try:
             async with asyncio.timeout(0):
                 outcome = await self.outcome(position, skip_suspended=True)
-        except (TimeoutError, UnknownPublisherError):
+        except TimeoutError, UnknownPublisherError:
             return 0
         return 0 if outcome.suspended_peer else outcome.taken
 

@@ -48,7 +48,7 @@ class QueryStream:
         self._ended = True
         self._changed.set()
 
-    async def run(self, request: pb.QueryRequest) -> AsyncGenerator[pb.QueryResponse, None]:
+    async def run(self, request: pb.QueryRequest) -> AsyncGenerator[pb.QueryResponse]:
         """Send the query to the peers, and yield responses with their replies. The last has the field `end` set.
 
         Raises `InvalidArgumentError`, `ConduitError` and `ResourceExhaustedError`. Raises `UnavailableError` after the

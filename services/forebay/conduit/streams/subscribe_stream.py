@@ -85,7 +85,7 @@ class SubscribeStream:
         self._ended = True
         self._changed.set()
 
-    async def run(self) -> AsyncGenerator[pb.SubscribeResponse, None]:
+    async def run(self) -> AsyncGenerator[pb.SubscribeResponse]:
         """Yield responses with the subscriber's queued samples. The first response is empty.
 
         Raises `ResourceExhaustedError` if the client reads too slowly, and `NotFoundError` if the subscriber was

@@ -42,7 +42,7 @@ async def delete_binding(call: Call) -> str:
     form = call.form
     try:
         arguments = {**json.loads(form.text(ARGUMENTS) or "{}", parse_constant=int)}
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         raise ConsoleError(f"Arguments: {form.text(ARGUMENTS)[:40]!r} is not a JSON object") from None
     await call.session.client(Store).unbind(
         form.name(EXCHANGE),

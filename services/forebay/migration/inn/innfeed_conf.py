@@ -97,7 +97,7 @@ class Scope:
 
     name: str
     location: SourceLocation
-    parent: "Scope | None" = None
+    parent: Scope | None = None
     """The enclosing scope; None at the top level."""
     settings: dict[str, Setting] = field(default_factory=dict)
     """Settings defined directly in this scope, by key."""

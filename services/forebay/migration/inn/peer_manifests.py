@@ -145,7 +145,7 @@ def _remove(spec: Manifest, path: Path) -> None:
         for part in path[:-1]:
             holder = holder[part]
         del holder[path[-1]]
-    except (KeyError, IndexError):
+    except KeyError, IndexError:
         del spec[str(path[0])]
 
 

@@ -6,12 +6,9 @@ crash.
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TypeVar
 
 from forebay.migration.mosquitto.database import Message, Queued, Session
 from forebay.pb.store.v1 import store_pb2 as pb
-
-Entry = TypeVar("Entry", pb.LoadedSession, pb.LoadedMessage)
 
 BATCH_ENTRIES = 500
 BATCH_BYTES = 256 << 10
@@ -25,7 +22,7 @@ those sessions. This estimate is used to keep the list small relative to the pay
 """
 
 
-def in_batches(entries: Iterable[Entry]) -> Iterator[list[Entry]]:
+def in_batches[Entry: (pb.LoadedSession, pb.LoadedMessage)](entries: Iterable[Entry]) -> Iterator[list[Entry]]:
     """Group entries into batches of limited count and size. A large entry gets a batch of its own."""
     batch: list[Entry] = []
     total = 0

@@ -78,7 +78,7 @@ class Account(NamedTuple):
     unreleased: StateCounts
 
     @classmethod
-    def of(cls, database: Database) -> "Account":
+    def of(cls, database: Database) -> Account:
         """Return the initial counts of a migration, in which everything in mosquitto.db is still to be moved."""
         sessions = database.sessions
         totals = {

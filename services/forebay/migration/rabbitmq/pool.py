@@ -3,19 +3,18 @@
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Generic, Self, TypeVar
+from typing import Self, TypeVar
 
 from forebay.migration.rabbitmq.connection import HEARTBEAT_SECONDS, BrokerConnection
 from forebay.migration.rabbitmq.endpoint import Endpoint, Listener
 
 T = TypeVar("T")
-C = TypeVar("C", bound=BrokerConnection)
 
 MAX_IDLE_CONNECTIONS = 32
 THREADS = 16
 
 
-class ConnectionPool(Generic[C]):
+class ConnectionPool[C: BrokerConnection]:
     """A pool of AMQP connections, used as an async context manager.
 
     It sends heartbeats on all of them, including borrowed ones.

@@ -487,10 +487,10 @@ class SharedState:
         return self._sealed_bytes + sum(file.size - FILE_HEAD_SIZE for file in self._unsealed.values())
 
 
-def _batches(items: Iterable[T]) -> Iterable[list[T]]:
+def _batches[T](items: Iterable[T]) -> Iterable[list[T]]:
     rest = iter(items)
     return iter(lambda: list(islice(rest, CHUNK)), [])
 
 
-def _chunks(items: Sequence[T]) -> Iterable[Sequence[T]]:
+def _chunks[T](items: Sequence[T]) -> Iterable[Sequence[T]]:
     return (items[first : first + CHUNK] for first in range(0, len(items), CHUNK))

@@ -46,9 +46,9 @@ class Columns(NamedTuple):
     """The IDs, addresses, sizes and reference counts of consecutive index entries, as parallel arrays."""
 
     ids: bytes
-    addresses: "array[int]"
-    sizes: "array[int]"
-    refs: "array[int]"
+    addresses: array[int]
+    sizes: array[int]
+    refs: array[int]
 
 
 class Table(NamedTuple):
@@ -58,7 +58,7 @@ class Table(NamedTuple):
     positions of entries in the index's arrays.
     """
 
-    buckets: "array[int]"
+    buckets: array[int]
     filled: int
 
 
@@ -336,7 +336,7 @@ class SlabIndex:
             used[slot], slot = 0, self._addresses[slot]
         return used
 
-    def _seek(self, id: bytes) -> tuple["array[int]", int, int]:
+    def _seek(self, id: bytes) -> tuple[array[int], int, int]:
         """Look up a message ID, and return its hash table, its bucket there, and its slot in the arrays.
 
         The slot is 0 if the ID is unknown.

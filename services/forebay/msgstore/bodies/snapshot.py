@@ -293,7 +293,7 @@ def _to_columns(chunk: bytes) -> Columns:
     return Columns(halves.tobytes(), _swapped(words[2::4]), numbers[0::2], numbers[1::2])
 
 
-def _swapped(numbers: "array[int]") -> "array[int]":
+def _swapped(numbers: array[int]) -> array[int]:
     """Convert between this machine's byte order and big-endian, in place."""
     if sys.byteorder == "little":
         numbers.byteswap()

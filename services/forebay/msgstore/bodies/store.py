@@ -120,7 +120,7 @@ class MessageStore:
         reserve: Reserve | None = None,
         fault: DiskFault | None = None,
         damage: DamageLog | None = None,
-    ) -> "MessageStore":
+    ) -> MessageStore:
         """Open and recover a store. Blocks, possibly for seconds after an unclean shutdown.
 
         After an unclean shutdown the reference counts are unknown, and no file is deleted until `recount` is called.
@@ -285,7 +285,7 @@ class MessageStore:
         if self.postponed:
             unwritten |= {id: b"".join(self.postponed[id].parts) for id in ids if id in self.postponed}
         bodies = await self._reader.fetch(ids)
-        return list(map(unwritten.get, ids, bodies)) if unwritten else bodies
+        return list(map(unwritten.get, ids, bodies, strict=False)) if unwritten else bodies
 
     def recount(self, refs: Iterable[tuple[bytes, int]]) -> list[bytes]:
         """Replace all reference counts, and return the referenced IDs that are not stored. Blocks.
@@ -370,7 +370,7 @@ class MessageStore:
                 "cannot save the index snapshot, so the next start will scan every message file", error=str(error)
             )
 
-    def _packed_index(self) -> Generator[bytes, None, None]:
+    def _packed_index(self) -> Generator[bytes]:
         shared = self._shared
         if isinstance(shared.index, SlabIndex) and shared.index.has_reusable_tables:
             with shared.lock:

@@ -3,7 +3,6 @@
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from threading import Lock
-from typing import TypeVar
 
 from forebay.msgstore.disk import File
 from forebay.msgstore.disk_health import DiskHealth
@@ -25,8 +24,7 @@ MAX_COMPACTION_BYTES = 32 << 20
 Once it is reached, no further compaction starts, because reads from the queue are blocked during the checkpoint.
 """
 
-T = TypeVar("T")
-Steps = Generator[None, None, None]
+Steps = Generator[None]
 """The type of a generator that runs a queue index checkpoint, and yields after each step that needs a sync.
 
 A `CheckpointGroup` uses these pauses to replace the syncs of many checkpoints with one shared sync.
@@ -35,7 +33,7 @@ A `CheckpointGroup` uses these pauses to replace the syncs of many checkpoints w
 log = LibraryLogger(__name__)
 
 
-def run_steps(steps: Generator[None, None, T]) -> T:
+def run_steps[T](steps: Generator[None, None, T]) -> T:
     """Run all steps of a queue index checkpoint without pausing, and return its result.
 
     `steps` is a generator that yields after each step.

@@ -10,9 +10,7 @@ from contextlib import suppress
 from functools import lru_cache
 from itertools import accumulate, chain
 from operator import sub
-from typing import Any, Generic, NamedTuple, TypeVar
-
-V = TypeVar("V", bytearray, "array[int]")
+from typing import Any, NamedTuple
 
 _PLANES = range(8) if sys.byteorder == "little" else range(7, -1, -1)
 """The offsets of the eight bytes of a 64-bit integer on this machine, least significant byte first."""
@@ -40,10 +38,10 @@ class _Packed(NamedTuple):
     data: bytes
 
 
-def _pack(values: "bytearray | array[int]") -> _Packed:
+def _pack(values: bytearray | array[int]) -> _Packed:
     if isinstance(values, bytearray):
         return _Packed("", zlib.compress(values, 1))
-    differences = array("q", map(sub, values, chain((0,), values)))
+    differences = array("q", map(sub, values, chain((0,), values), strict=False))
     # Byte by byte position, because the high bytes are all alike.
     data = differences.tobytes()
     return _Packed(values.typecode, zlib.compress(b"".join(data[at::8] for at in _PLANES), 1))
@@ -61,7 +59,7 @@ def _unpack(packed: _Packed) -> Any:
     return array(packed.typecode, accumulate(array("q", data)))
 
 
-class Column(Generic[V]):
+class Column[V: (bytearray, "array[int]")]:
     """One integer for each sequence number, 0 by default. Only the span that has been written is allocated.
 
     One thread may write while others read.

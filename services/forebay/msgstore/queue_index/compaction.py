@@ -33,8 +33,8 @@ class SegmentCopy(NamedTuple):
 
     name: str
     size: int
-    seqs: "array[int]"
-    offsets: "array[int]"
+    seqs: array[int]
+    offsets: array[int]
     """The offset in the new file of each entry in `seqs`."""
 
 

@@ -17,8 +17,8 @@ class EntryBatch(NamedTuple):
     first: int
     """Sequence number of the first entry."""
     ids: list[bytes]
-    sizes: "array[int]"
-    expiries: "array[int] | None" = None
+    sizes: array[int]
+    expiries: array[int] | None = None
     """The expiry time of each entry, or None if no entry expires."""
     bodies: Sequence[bytes | None] | None = None
     """The body of each message that is stored in the queue index itself, and None for the others.
@@ -26,7 +26,7 @@ class EntryBatch(NamedTuple):
     The whole field is None if all bodies are in the message store.
     """
     persistent: bool = True
-    deliveries: "array[int] | None" = None
+    deliveries: array[int] | None = None
     """The delivery count of each entry, or None if all are 0."""
 
     @property
@@ -34,7 +34,7 @@ class EntryBatch(NamedTuple):
         """The sequence numbers of the entries."""
         return range(self.first, self.first + len(self.ids))
 
-    def part(self, start: int, stop: int) -> "EntryBatch":
+    def part(self, start: int, stop: int) -> EntryBatch:
         """Return the entries at positions `start` up to but excluding `stop`."""
         if start <= 0 and stop >= len(self.ids):
             return self

@@ -33,7 +33,7 @@ class Expiries:
         """
         self._block_minimums: dict[int, int] = {}
 
-    def set(self, first: int, expiries: "array[int]") -> None:
+    def set(self, first: int, expiries: array[int]) -> None:
         """Set the expiry times of consecutive entries."""
         seqs = range(first, first + len(expiries))
         self._times.write(first, expiries)

@@ -64,7 +64,7 @@ class QueueMarks:
         for name, value in marks:
             self.set(name, value)
 
-    def copy(self) -> "QueueMarks":
+    def copy(self) -> QueueMarks:
         """Return an independent copy of the queue's named counters."""
         other = QueueMarks()
         other._values, other._pinned = self._values.copy(), self._pinned.copy()

@@ -117,7 +117,7 @@ def encode_heads(
     lengths = [PUBLISH_HEAD.size + len(body) for body in embedded]
     columns = lengths, count(first), ids, _flags(bodies, persistent), sizes, expiries or repeat(0)
     tails = list(map(_PUBLISH_SUMMED.pack, repeat(VERSION), repeat(PUBLISH), *columns))
-    sums = map(extend, map(extend, repeat(codec.start), tails), embedded)
+    sums = map(extend, map(extend, repeat(codec.start), tails), embedded, strict=False)
     return list(map(_PUBLISH_RECORD.pack, repeat(codec.marker), sums, tails))
 
 

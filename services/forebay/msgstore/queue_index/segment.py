@@ -50,7 +50,7 @@ _NO_STATE, _NO_OFFSET, _NO_DELIVERIES = bytearray(1), array("I", [0]), array("H"
 _NO_LENGTH, _NO_SIZE, _NOT_TRANSIENT = _NO_DELIVERIES, _NO_OFFSET, _NO_STATE
 
 
-def body_lengths(lengths: Sequence[int]) -> "array[int]":
+def body_lengths(lengths: Sequence[int]) -> array[int]:
     """Return the sizes of the message bodies stored in the queue index as an array of 16-bit integers.
 
     A larger size is capped, which is harmless because the sizes are only used to account for space.
@@ -67,20 +67,20 @@ class JournaledBatch(NamedTuple):
     batch: EntryBatch
     heads: list[bytes]
     """The encoded journal record of each message, without the message body."""
-    lengths: "array[int] | None"
+    lengths: array[int] | None
     """The size of each message body that is stored in the queue index, and 0 for the other messages."""
     size: int
     """Bytes that these messages take in the journal. They also stay in memory until the next checkpoint."""
 
     @classmethod
-    def of(cls, batch: EntryBatch, heads: list[bytes]) -> "JournaledBatch":
+    def of(cls, batch: EntryBatch, heads: list[bytes]) -> JournaledBatch:
         """Create a batch from queue entries and `heads`, their journal records without the message bodies."""
         if not batch.bodies:
             return cls(batch, heads, None, len(heads) * ENTRY_BYTES)
         lengths = [len(body) if body else 0 for body in batch.bodies]
         return cls(batch, heads, body_lengths(lengths), len(heads) * ENTRY_BYTES + sum(lengths))
 
-    def part(self, start: int, stop: int) -> "JournaledBatch":
+    def part(self, start: int, stop: int) -> JournaledBatch:
         """Return the entries at positions `start` up to but excluding `stop`."""
         batch = self.batch.part(start, stop)
         return self if batch is self.batch else JournaledBatch.of(batch, self.heads[start:stop])
@@ -129,7 +129,7 @@ class UnsavedChanges:
     def __bool__(self) -> bool:
         return bool(self.published or self.delivered or self.acknowledged)
 
-    def after(self, before: "UnsavedChanges") -> "UnsavedChanges":
+    def after(self, before: UnsavedChanges) -> UnsavedChanges:
         """Append this object's changes to the older changes in `before`, and return `before`."""
         before.published += self.published
         before.delivered += self.delivered
@@ -237,10 +237,10 @@ class Segment:
     def restore(
         self,
         first: int,
-        offsets: "array[int]",
-        sizes: "array[int]",
-        expiries: "array[int] | None",
-        lengths: "array[int]",
+        offsets: array[int],
+        sizes: array[int],
+        expiries: array[int] | None,
+        lengths: array[int],
     ) -> None:
         """Add consecutive messages that recovery has found in the segment's file to the in-memory state.
 
@@ -421,7 +421,7 @@ class Segment:
         seqs = range(published[0].batch.first, max(published[0].batch.seqs.stop, published[-1].batch.seqs.stop))
         return self.holds(seqs) * ENTRY_BYTES + sum(self._lengths.read(seqs))
 
-    def deliveries(self, seqs: range) -> "array[int] | None":
+    def deliveries(self, seqs: range) -> array[int] | None:
         """Return the delivery counts of a range, or None if all are zero."""
         if self._deliveries is None:
             return None
@@ -457,7 +457,7 @@ class Segment:
         """
         return [] if self._expiries is None else self._expiries.take(seqs, now)
 
-    def set_expiries(self, first: int, expiries: "array[int]") -> None:
+    def set_expiries(self, first: int, expiries: array[int]) -> None:
         """Set the expiry times of consecutive messages, starting at the sequence number `first`."""
         if self._expiries is None:
             self._expiries = Expiries(self._state)
@@ -507,7 +507,7 @@ class Segment:
                 buffers += interleave_bodies(heads, batch.bodies)
                 lengths = map(len, heads)
                 if batch.bodies:
-                    lengths = map(add, lengths, (len(body or b"") for body in batch.bodies))
+                    lengths = map(add, lengths, (len(body or b"") for body in batch.bodies), strict=False)
                 *offsets, at = accumulate(lengths, initial=at)
                 positions.append((seqs.start, offsets))
                 count += len(heads)
@@ -578,9 +578,7 @@ class Segment:
         self._totals.live_bytes += size
         self._totals.message_bytes += message_bytes
 
-    def _enter(
-        self, first: int, sizes: "array[int]", expiries: "array[int] | None", lengths: "array[int] | None"
-    ) -> None:
+    def _enter(self, first: int, sizes: array[int], expiries: array[int] | None, lengths: array[int] | None) -> None:
         count = len(sizes)
         self._state.write(first, bytearray(b"\x01") * count)
         self._count(count, sum(lengths) if lengths else 0, sum(sizes))
@@ -764,7 +762,7 @@ class SegmentTable:
         """Return the sequence numbers in a range that have expired. Each is returned only once."""
         return [seq for segment, part in self.known(seqs) for seq in segment.take_expired(part, now)]
 
-    def set_expiries(self, first: int, expiries: "array[int]") -> None:
+    def set_expiries(self, first: int, expiries: array[int]) -> None:
         """Set the expiry times of consecutive entries."""
         for segment, part in self.known(range(first, first + len(expiries))):
             segment.set_expiries(part.start, expiries[part.start - first : part.stop - first])

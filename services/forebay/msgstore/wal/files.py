@@ -61,7 +61,7 @@ def decode_manifest(content: bytes) -> list[int]:
     """
     try:
         return list(map(int, json.loads(content)["files"]))
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         return []
 
 

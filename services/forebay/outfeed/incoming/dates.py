@@ -61,7 +61,7 @@ def _midnight(day: bytes, month: bytes, year: bytes) -> int | None:
         number += 2000 if number < 50 else 1900
     try:
         return (date(number, _MONTHS[month.lower()], int(day)).toordinal() - _EPOCH) * 86_400
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         return None
 
 

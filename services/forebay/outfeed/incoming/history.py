@@ -90,7 +90,7 @@ class History:
         self._sync_error: OSError | None = None
 
     @classmethod
-    def open(cls, directory: Path, remember: timedelta) -> "History":
+    def open(cls, directory: Path, remember: timedelta) -> History:
         """Open or create the history in a directory. Blocks while every table is read."""
         directory.mkdir(parents=True, exist_ok=True)
         history = cls(directory, remember)

@@ -65,7 +65,7 @@ class IdTable:
         self._word_mask = 2 * slots - 1
 
     @classmethod
-    def create(cls, path: Path, day: int, slots: int) -> "IdTable":
+    def create(cls, path: Path, day: int, slots: int) -> IdTable:
         """Create an empty table. `slots` must be a power of two. Raises `OSError`, leaving no file behind."""
         descriptor = os.open(path, os.O_RDWR | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
         try:
@@ -80,7 +80,7 @@ class IdTable:
             raise
 
     @classmethod
-    def open(cls, path: Path) -> "IdTable":
+    def open(cls, path: Path) -> IdTable:
         """Open an existing hash table file.
 
         Its `count` is valid only after the caller has iterated over `firsts`. Raises `TableDamagedError`.

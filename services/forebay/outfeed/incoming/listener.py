@@ -107,7 +107,7 @@ class ListenerContext:
     settings: ListenerSettings
     counts: ListenerCounts = field(default_factory=ListenerCounts)
     claims: MessageIdClaims = field(default_factory=MessageIdClaims)
-    feeders: "set[FeederConnection]" = field(default_factory=set)
+    feeders: set[FeederConnection] = field(default_factory=set)
     rejected: RejectedIds = field(default_factory=RejectedIds)
     refusals: Refusals = field(default_factory=lambda: Refusals(SystemClock(), DEGRADATIONS, "feeder refused"))
     pending_bytes: int = 0
@@ -374,7 +374,7 @@ class FeederConnection(asyncio.Protocol):
             raise ConnectionError("the connection was lost")
         self._transport, self._reading = transport, True
 
-    def _secured(self, task: "asyncio.Task[None]") -> None:
+    def _secured(self, task: asyncio.Task[None]) -> None:
         self._securing = None
         if not task.cancelled() and (error := task.exception()):
             self._log_denial(f"TLS handshake failed: {error}")

@@ -94,7 +94,7 @@ class ReplyBatch:
     """
 
     @classmethod
-    def ending(cls, reason: str) -> "ReplyBatch":
+    def ending(cls, reason: str) -> ReplyBatch:
         """Create a final batch that replies 400 and closes the connection."""
         return cls([_line(b"400", reason)], closing=True)
 

@@ -32,7 +32,7 @@ class _Pattern(NamedTuple):
     large: _Search
 
     @classmethod
-    def compile(cls, pattern: bytes) -> "_Pattern":
+    def compile(cls, pattern: bytes) -> _Pattern:
         options = re2.Options()
         options.encoding = re2.Options.Encoding.LATIN1
         return cls(re.compile(pattern).search, re2.compile(pattern, options).search)

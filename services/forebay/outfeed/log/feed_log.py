@@ -244,7 +244,7 @@ class FeedLog:
         damage: DamageLog | None = None,
         fault: DiskFault | None = None,
         store: MessageStore | None = None,
-    ) -> "FeedLog":
+    ) -> FeedLog:
         """Open the feed log and recover its state. This blocks for about one second per million records.
 
         `store` is the message store to which `append` writes article bodies. If you pass one, call `restore_tail`

@@ -41,7 +41,7 @@ class OwnershipJournal:
         self._state_size = state_size
 
     @classmethod
-    def create(cls, disk: Disk, number: int, frames: Iterable[bytes]) -> "OwnershipJournal":
+    def create(cls, disk: Disk, number: int, frames: Iterable[bytes]) -> OwnershipJournal:
         """Atomically create a journal file that contains the encoded records `frames`.
 
         Raises `OSError` if it was not created, or `StoreFailedError` if the result is unknown.
@@ -53,7 +53,7 @@ class OwnershipJournal:
         return cls.open(disk, number)
 
     @classmethod
-    def open(cls, disk: Disk, number: int) -> "OwnershipJournal":
+    def open(cls, disk: Disk, number: int) -> OwnershipJournal:
         """Open the journal file with this number for appending. The file must not end in a partly written record."""
         file = disk.open(journal_name(number))
         return cls(disk, number, file, file.size())

@@ -22,7 +22,7 @@ class PeerNumbers:
         self._numbers = numbers
 
     @classmethod
-    def open(cls, disk: Disk) -> "PeerNumbers":
+    def open(cls, disk: Disk) -> PeerNumbers:
         """Load the file, or start empty if it is missing.
 
         Raises `FormatError` if it is unreadable, because the bitmaps cannot be interpreted without it.

@@ -82,7 +82,7 @@ class PoolSettings:
 class PooledConnection:
     """One connection of a pool, with its statistics. It supplies that connection with articles as a `Feed`."""
 
-    def __init__(self, pool: "ConnectionPool", number: int, address: str, opened: float) -> None:
+    def __init__(self, pool: ConnectionPool, number: int, address: str, opened: float) -> None:
         self.number = number
         self.address = address
         self.opened = opened

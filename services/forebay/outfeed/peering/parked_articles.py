@@ -24,7 +24,7 @@ class _Batch(NamedTuple):
     due: int
     tries: int
     failures: int
-    seqs: "array[int]"
+    seqs: array[int]
     """The feed log sequence numbers of this batch's articles, in descending order.
 
     An article that is removed from `ParkedArticles` with `discard` stays listed here, and is skipped later.

@@ -2,11 +2,8 @@
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from typing import TypeVar
 
 from forebay.outfeed.token import Token
-
-T = TypeVar("T")
 
 
 class PeerQueue:
@@ -81,7 +78,7 @@ class PeerQueue:
         self.spilling.extend(pop(self.fresh, count))
 
 
-def pop(queue: deque[T], limit: int) -> list[T]:
+def pop[T](queue: deque[T], limit: int) -> list[T]:
     """Pop up to `limit` items from the head of a queue."""
     if len(queue) <= limit:
         taken = list(queue)
@@ -90,13 +87,13 @@ def pop(queue: deque[T], limit: int) -> list[T]:
     return [queue.popleft() for _ in range(limit)]
 
 
-def extract(queue: deque[T], is_chosen: Callable[[T], bool]) -> list[T]:
+def extract[T](queue: deque[T], is_chosen: Callable[[T], bool]) -> list[T]:
     """Remove and return the chosen items, wherever they are in a queue."""
     if chosen := list(filter(is_chosen, queue)):
         queue.extend(item for item in pop(queue, len(queue)) if not is_chosen(item))
     return chosen
 
 
-def put_back(queue: deque[T], items: Sequence[T]) -> None:
+def put_back[T](queue: deque[T], items: Sequence[T]) -> None:
     """Return items to the head of a queue, preserving their order."""
     queue.extendleft(reversed(items))

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from heapq import heappop, heappush
 from threading import Lock
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-T = TypeVar("T")
 
-
-class Slots(Generic[T]):
+class Slots[T]:
     """A container that gives each added value a small integer key, called its slot.
 
     A new value gets the lowest free key.

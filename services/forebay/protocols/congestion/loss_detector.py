@@ -4,7 +4,6 @@ from collections import OrderedDict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from math import inf
-from typing import Generic, TypeVar
 
 from forebay.protocols.congestion.controller import TIMEOUT_MARGIN, CongestionController, Transmission
 
@@ -31,10 +30,8 @@ If there has also been no progress for `MAX_PROBE_SECONDS`, the congestion contr
 and returns to slow start.
 """
 
-Key = TypeVar("Key", bound=Hashable)
 
-
-class LossDetector(Generic[Key]):
+class LossDetector[Key: Hashable]:
     """Tracks unacknowledged datagrams by key, and decides which to retransmit and when.
 
     A retransmission has the key of the original. Several detectors may share the controller of one peer.

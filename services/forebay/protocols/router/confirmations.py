@@ -1,11 +1,10 @@
 """Keeps the callbacks that tell a sender whether each of its messages has succeeded or failed."""
 
 from collections.abc import Callable
-from typing import TypeAlias
 
 from forebay.protocols.router.events import Failure
 
-Settle: TypeAlias = Callable[[Failure | None], None]
+type Settle = Callable[[Failure | None], None]
 """A callback, called once with the outcome of a sent message: its failure, or None for success."""
 
 

@@ -27,7 +27,7 @@ class HeartbeatTerms(NamedTuple):
     missed: int
 
     @classmethod
-    def of(cls, welcome: pb.Welcome) -> "HeartbeatTerms":
+    def of(cls, welcome: pb.Welcome) -> HeartbeatTerms:
         """Return the heartbeat settings that a router has announced in its `Welcome` message."""
         return cls(welcome.heartbeat_ms / 1000, welcome.missed_heartbeats or DEFAULT_MISSED_HEARTBEATS)
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from functools import lru_cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError
 
@@ -11,9 +11,9 @@ from forebay.protocols.router.errors import FieldTypeError, MessageTooLargeError
 from forebay.protocols.router.flags import MAY_DECLINE, PROMPT_RECEIPT, RETRANSMITTED, Flag
 from forebay.runtime.grpc.proto_wire import VARINT, field_header, tag, varint
 
-FieldValue: TypeAlias = int | float | str | bytes | bool
+FieldValue = int | float | str | bytes | bool
 """The types of a message field. Integers are signed and 64 bits wide."""
-Fields: TypeAlias = Mapping[str, FieldValue]
+Fields = Mapping[str, FieldValue]
 
 ENVELOPE_BYTES = 2048
 """Upper bound in bytes on the metadata that is sent with a message, such as addresses and sequence numbers."""

@@ -4,10 +4,9 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import TypeVar
 
 I = TypeVar("I")  # noqa: E741
-M = TypeVar("M")
 
 IN_FLIGHT_MESSAGES = 500_000
 IN_FLIGHT_BYTES = 64 << 20
@@ -79,7 +78,7 @@ class _Batches:
         return self._nbytes
 
 
-class ThreadQueue(Generic[I, M]):
+class ThreadQueue[I, M]:
     """An endpoint's input queue, with high and low watermarks for pausing and resuming its senders.
 
     It holds events, of type `I`, and messages, of type `M`. Events are taken first, then urgent messages, and then

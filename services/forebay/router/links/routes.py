@@ -2,11 +2,8 @@
 
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from forebay.pb.router.v1 import router_pb2 as pb
-
-L = TypeVar("L", bound=Hashable)
 
 MAX_PATH_LENGTH = 32
 """Maximum number of domains on a route."""
@@ -15,7 +12,7 @@ PEER_COST = 1
 
 
 @dataclass(frozen=True, slots=True)
-class RouteEntry(Generic[L]):
+class RouteEntry[L: Hashable]:
     """One route to a domain."""
 
     link: L
@@ -27,7 +24,7 @@ class RouteEntry(Generic[L]):
     """Whether the first hop leaves this domain."""
 
 
-class RouteTable(Generic[L]):
+class RouteTable[L: Hashable]:
     """The routes that each link advertises."""
 
     def __init__(self, domain: str) -> None:
@@ -71,7 +68,7 @@ class RouteTable(Generic[L]):
         return {domain: entry for domain, (_, entry) in found.items()}
 
 
-def advertised_routes(best: dict[str, RouteEntry[L]], domain: str, *, inside: bool) -> list[pb.Route]:
+def advertised_routes[L: Hashable](best: dict[str, RouteEntry[L]], domain: str, *, inside: bool) -> list[pb.Route]:
     """Return the routes to advertise to a linked router in `domain`.
 
     A router of this domain (`inside`) gets only the routes whose first hop leads directly to another domain.

@@ -83,7 +83,7 @@ class _Declaration(NamedTuple):
     manifest: Mapping[str, Any]
     document: ConfigDocument
 
-    def same_as(self, other: "_Declaration") -> bool:
+    def same_as(self, other: _Declaration) -> bool:
         """Return whether this version of a resource would behave like `other`.
 
         The check is fast for an unchanged manifest, for which `read_objects` returns the same object.

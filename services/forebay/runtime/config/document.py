@@ -110,7 +110,7 @@ def parsed(text: bytes) -> dict[str, Any]:
     """Parse a JSON object."""
     try:
         content = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         # The cause would carry the text, and with it the secrets.
         raise invalid_document("document", "is not JSON") from None
     if not isinstance(content, dict):
@@ -129,7 +129,7 @@ def decode_secret_value(path: str, value: str) -> Secret:
     """Decode one base64-encoded UTF-8 value."""
     try:
         return Secret(base64.b64decode(value, validate=True).decode())
-    except (binascii.Error, ValueError):
+    except binascii.Error, ValueError:
         raise invalid_document(path, "must be base64-encoded UTF-8") from None
 
 

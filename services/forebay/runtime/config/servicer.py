@@ -2,7 +2,6 @@
 
 import asyncio
 from importlib.metadata import version
-from typing import TypeAlias
 
 from grpc.aio import ServicerContext
 
@@ -17,9 +16,9 @@ from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.state import ServiceState
 from forebay.util.spill_usage import SpillUsage
 
-ApplyContext: TypeAlias = ServicerContext[pb.ApplyRequest, pb.ApplyResponse]
-PlanContext: TypeAlias = ServicerContext[pb.PlanRequest, pb.PlanResponse]
-StatusContext: TypeAlias = ServicerContext[pb.GetStatusRequest, pb.GetStatusResponse]
+type ApplyContext = ServicerContext[pb.ApplyRequest, pb.ApplyResponse]
+type PlanContext = ServicerContext[pb.PlanRequest, pb.PlanResponse]
+type StatusContext = ServicerContext[pb.GetStatusRequest, pb.GetStatusResponse]
 
 
 class ConfigServicer(ConfigServiceServicer):

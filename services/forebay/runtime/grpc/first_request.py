@@ -2,14 +2,11 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from typing import TypeVar
 
 from forebay.runtime.errors import ServiceError
 
-T = TypeVar("T")
 
-
-async def read_first_request(
+async def read_first_request[T](
     requests: AsyncIterator[T], stop: asyncio.Event, make_error: Callable[[], ServiceError]
 ) -> T | None:
     """Return the first request, or None for an empty stream. Raises `make_error()` if `stop` is set first."""

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, aclosing, suppress
 from inspect import isawaitable
 from time import monotonic
-from typing import TYPE_CHECKING, Any, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, cast
 
 import grpc
 from google.protobuf.message import DecodeError
@@ -19,12 +19,12 @@ from forebay.runtime.grpc.reads import read_message
 if TYPE_CHECKING:
     from forebay.runtime.grpc.open_calls import OpenCall
 
-Context: TypeAlias = ServicerContext[Any, Any]
-Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
-Around: TypeAlias = Callable[[Context], AbstractAsyncContextManager["OpenCall"]]
+type Context = ServicerContext[Any, Any]
+type Handler = "grpc.RpcMethodHandler[Any, Any]"
+type Around = Callable[[Context], AbstractAsyncContextManager["OpenCall"]]
 """Type of a function that takes a gRPC call's context, and returns a context manager to run the handler in."""
-Behavior: TypeAlias = Callable[[Any, Context], Any]
-Receive: TypeAlias = Callable[[Context], Awaitable[Any]]
+type Behavior = Callable[[Any, Context], Any]
+type Receive = Callable[[Context], Awaitable[Any]]
 """Type of a function that reads the input of a gRPC call, to be passed to its handler.
 
 The result is a single request, or an iterator of requests if the client streams them.

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Iterable
-from typing import TypeAlias
 
 from grpc.aio import ServicerContext
 from grpc_health.v1 import health, health_pb2
@@ -10,7 +9,7 @@ from grpc_health.v1 import health, health_pb2
 from forebay.runtime.errors import UnavailableError
 
 SERVICE_NAME = health.SERVICE_NAME
-WatchContext: TypeAlias = ServicerContext[health_pb2.HealthCheckRequest, health_pb2.HealthCheckResponse]
+type WatchContext = ServicerContext[health_pb2.HealthCheckRequest, health_pb2.HealthCheckResponse]
 
 
 class Health(health.aio.HealthServicer):

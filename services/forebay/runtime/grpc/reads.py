@@ -12,13 +12,13 @@ from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 from grpc.aio import EOF, Channel, ServicerContext, StreamStreamCall
 
 from forebay.util.cancellation import detach
 
-_Read: TypeAlias = Coroutine[asyncio.Future[Any], None, Any]
+type _Read = Coroutine[asyncio.Future[Any], None, Any]
 
 
 class SafelyReadChannel:

@@ -1,13 +1,11 @@
 """Keeps responses within the size that a gRPC client accepts by default."""
 
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeVar
+from typing import Any
 
 from google.protobuf.message import Message
 
 from forebay.runtime.errors import FailedPreconditionError
-
-M = TypeVar("M", bound=Message)
 
 DEFAULT_RECEIVE_LIMIT = 4 << 20
 """Bytes of the largest response that gRPC clients accept unless configured otherwise."""
@@ -28,7 +26,7 @@ def receive_limit(declared: int) -> int:
     return max(declared, DEFAULT_RECEIVE_LIMIT)
 
 
-def batches(items: Iterable[M]) -> Iterator[list[M]]:
+def batches[M: Message](items: Iterable[M]) -> Iterator[list[M]]:
     """Split protobuf messages, in order, into lists whose total size is at most `BATCH_BYTES`.
 
     A message that is larger than that gets a list of its own. If there are no messages, one empty list is yielded.
@@ -45,7 +43,7 @@ def batches(items: Iterable[M]) -> Iterator[list[M]]:
     yield batch
 
 
-def split(response: M) -> list[M]:
+def split[M: Message](response: M) -> list[M]:
     """Split a response that exceeds gRPC's default size limit into smaller responses for a stream.
 
     Merging the smaller responses gives the original one. The fields that do not contain messages are sent first. The

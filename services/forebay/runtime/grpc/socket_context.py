@@ -2,7 +2,6 @@
 
 import asyncio
 import ssl
-import sys
 from dataclasses import dataclass
 from typing import Any, Protocol, runtime_checkable
 
@@ -109,8 +108,4 @@ def certificate_chain(tls: Any, *, verified: bool) -> list[bytes]:
     If `verified` is true, this is the chain that verification built. Otherwise it is the chain as the other side sent
     it.
     """
-    if sys.version_info >= (3, 13):
-        return list(tls.get_verified_chain() if verified else tls.get_unverified_chain())
-    # See https://github.com/python/cpython/issues/109109.
-    chain = tls._sslobj.get_verified_chain() if verified else tls._sslobj.get_unverified_chain()
-    return [ssl.PEM_cert_to_DER_cert(cert.public_bytes()) for cert in chain]
+    return list(tls.get_verified_chain() if verified else tls.get_unverified_chain())

@@ -38,7 +38,7 @@ class WrongService:
         others = {name: kind for name, kind in OWNERS.items() if name not in served}
         self._handlers = {_package_of(name): _refusing(own, kind) for name, kind in others.items()} if own else {}
 
-    def handler_for(self, method: str) -> "Handler | None":
+    def handler_for(self, method: str) -> Handler | None:
         """Return a handler that refuses `method` if it belongs to another kind of Forebay service, or else None.
 
         `method` has the form `/package.Service/Method`, and its protobuf package identifies the kind of service.

@@ -28,7 +28,7 @@ class ApiResponse(NamedTuple):
 def allow_legacy_ca(context: ssl.SSLContext) -> ssl.SSLContext:
     """Make `context` accept the cluster CAs that kubectl accepts, and return it.
 
-    Python 3.13 enforces RFC 5280 strictly, which rejects the certificates of older clusters because they lack key
+    Python enforces RFC 5280 strictly, which rejects the certificates of older clusters because they lack key
     identifiers. The chain, the validity period and the host name are still verified.
     See https://github.com/python/cpython/issues/107361.
     """

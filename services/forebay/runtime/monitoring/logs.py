@@ -4,7 +4,7 @@ import logging
 import re
 import sys
 from collections.abc import Mapping, MutableMapping
-from typing import Any, Literal, TextIO, TypeAlias
+from typing import Any, Literal, TextIO
 
 import structlog
 from structlog.typing import Processor
@@ -13,8 +13,8 @@ from forebay.runtime.security.secret import MASK, Secret
 from forebay.util.library_log import ENTRY
 from forebay.util.printable import printable_text
 
-Level: TypeAlias = Literal["debug", "info", "warning", "error"]
-Form: TypeAlias = Literal["auto", "json", "console"]
+Level = Literal["debug", "info", "warning", "error"]
+Form = Literal["auto", "json", "console"]
 
 SECRET_KEYS = frozenset(
     {

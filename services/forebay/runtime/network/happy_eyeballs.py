@@ -10,7 +10,7 @@ import socket
 from collections import OrderedDict
 from collections.abc import Callable, Coroutine, Iterable, Sequence
 from itertools import chain, zip_longest
-from typing import Any, TypeVar
+from typing import Any
 
 ATTEMPT_DELAY = 0.25
 """Seconds after which the next address is tried in parallel."""
@@ -19,7 +19,6 @@ MAX_DEMOTED = 1024
 
 AddressInfo = tuple[Any, ...]
 """One result of `socket.getaddrinfo`: family, type, protocol, canonical name and socket address."""
-_T = TypeVar("_T")
 
 _demoted: OrderedDict[tuple[Any, ...], None] = OrderedDict()
 
@@ -74,11 +73,11 @@ async def connect_any(
     return await race_addresses(addresses, connect, socket.socket.close)
 
 
-async def race_addresses(
+async def race_addresses[T](
     addresses: Sequence[AddressInfo],
-    attempt: Callable[[AddressInfo], Coroutine[Any, Any, _T]],
-    discard: Callable[[_T], None],
-) -> _T:
+    attempt: Callable[[AddressInfo], Coroutine[Any, Any, T]],
+    discard: Callable[[T], None],
+) -> T:
     """Call `attempt` for one address after another, with overlap, and return the first successful result.
 
     The next attempt starts when one fails, or after `ATTEMPT_DELAY`. Once an attempt succeeds, the other attempts are
@@ -88,7 +87,7 @@ async def race_addresses(
     if len(addresses) == 1:
         return await attempt(addresses[0])
     waiting = _in_order(addresses)
-    tasks: list[asyncio.Task[_T]] = []
+    tasks: list[asyncio.Task[T]] = []
     winner = None
     try:
         while waiting or not all(task.done() for task in tasks):

@@ -3,7 +3,7 @@
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, TypeAlias, cast
+from typing import TYPE_CHECKING, Any, cast
 from uuid import uuid4
 
 from forebay.runtime.network.proxy import object_store_proxy_options
@@ -16,7 +16,7 @@ from forebay.util.bucket_uris import is_azure
 if TYPE_CHECKING:
     from obstore.store import AzureStore, ClientConfig, GCSStore, RetryConfig, S3Credential, S3Store
 
-Bucket: TypeAlias = "S3Store | AzureStore | GCSStore"
+type Bucket = "S3Store | AzureStore | GCSStore"
 
 TIMEOUT = 60.0
 """Timeout in seconds for connecting to object storage or waiting for its response.
@@ -35,7 +35,7 @@ _UNLIMITED = timedelta(days=7)
 
 def open_bucket(
     access: S3Access | CloudAccess, bucket: str, retries: int = len(RETRY_DELAYS), request_bytes: int = 0
-) -> "Bucket":
+) -> Bucket:
     """Return a thread-safe obstore client for a bucket. Raises `StorageError`.
 
     Use the client inside `converted`, which translates obstore's exceptions. For Azure and Google Cloud (a
@@ -45,7 +45,7 @@ def open_bucket(
         return _open_cloud(access, retries, request_bytes)
     from obstore.store import S3Store  # executors import this module, and need not have it
 
-    def credentials() -> "S3Credential":
+    def credentials() -> S3Credential:
         keys = access.current()
         return {
             "access_key_id": keys.access_key,
@@ -73,7 +73,7 @@ def open_bucket(
 
 
 @lru_cache(maxsize=16)  # a new client would ask for a new token
-def _open_cloud(access: CloudAccess, retries: int, request_bytes: int) -> "Bucket":
+def _open_cloud(access: CloudAccess, retries: int, request_bytes: int) -> Bucket:
     from obstore.store import AzureStore, GCSStore
 
     kind: Any = AzureStore if is_azure(access.uri) else GCSStore
@@ -92,7 +92,7 @@ def request_seconds(request_bytes: int) -> float:
     return TIMEOUT + request_bytes // MIN_BYTES_PER_SECOND
 
 
-def _client_options(url: str, request_bytes: int) -> "ClientConfig":
+def _client_options(url: str, request_bytes: int) -> ClientConfig:
     return {
         "allow_http": url.startswith("http:"),
         "connect_timeout": timedelta(seconds=TIMEOUT),
@@ -103,7 +103,7 @@ def _client_options(url: str, request_bytes: int) -> "ClientConfig":
     }
 
 
-def _retry_config(retries: int) -> "RetryConfig":
+def _retry_config(retries: int) -> RetryConfig:
     delays = [timedelta(seconds=delay) for delay in RETRY_DELAYS[: max(retries, 1)]]
     return {
         "max_retries": retries,
@@ -113,7 +113,7 @@ def _retry_config(retries: int) -> "RetryConfig":
     }
 
 
-def confirm_empty_listing(store: "Bucket", prefix: str, action: str) -> None:
+def confirm_empty_listing(store: Bucket, prefix: str, action: str) -> None:
     """Check that an empty listing really came from object storage, by requesting an object that cannot exist.
 
     A web server that answers every path with a page looks like an empty bucket to obstore. Raises `StorageError` unless

@@ -225,7 +225,7 @@ def _google_key(variable: str, text: str) -> dict[str, str]:
 def _json_object(text: str) -> dict[str, object]:
     try:
         parsed = json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return {}
     return parsed if isinstance(parsed, dict) else {}
 

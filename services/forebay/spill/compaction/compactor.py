@@ -73,14 +73,14 @@ class Compactor:
         self._uid = uid
 
     @classmethod
-    def connect(cls, url: str, service: str, uid: str, tls: TlsFiles | None = None) -> "Compactor":
+    def connect(cls, url: str, service: str, uid: str, tls: TlsFiles | None = None) -> Compactor:
         """Create a compactor for the Redis backlogs of one service, identified by `service` and `uid`.
 
         It connects to Redis on its first command. Raises `SpillSettingsError` if the URL is invalid.
         """
         return cls(BlockingClient(url, tls or TlsFiles()), service, uid)
 
-    def __enter__(self) -> "Compactor":
+    def __enter__(self) -> Compactor:
         return self
 
     def __exit__(
@@ -106,7 +106,7 @@ class Compactor:
         """
         return sorted(uid.decode() for uid in self._client.run("SMEMBERS", adopted_key(self._service, self._uid)))
 
-    def with_uid(self, uid: str) -> "Compactor":
+    def with_uid(self, uid: str) -> Compactor:
         """Return a compactor for the backlogs that are stored under the resource UID `uid`.
 
         It uses the same Redis connection as this compactor.

@@ -75,7 +75,7 @@ class Address:
         return self.path or ",".join(map(str, self.endpoints))
 
     @property
-    def location(self) -> "Address":
+    def location(self) -> Address:
         """The address without credentials and options."""
         return replace(self, username=None, password=None, options=UrlOptions())
 

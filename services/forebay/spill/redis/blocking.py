@@ -42,7 +42,7 @@ The function raises `SpillError`.
 class PendingReply:
     """A command that was sent and whose reply is read on demand."""
 
-    def __init__(self, command: tuple[Any, ...], pipeline: "Pipeline | None" = None) -> None:
+    def __init__(self, command: tuple[Any, ...], pipeline: Pipeline | None = None) -> None:
         self.command = command
         self._pipeline = pipeline
         self._reply: Reply = None
@@ -91,7 +91,7 @@ class Pipeline:
         self._pending.append(pending)
         try:
             self._connection.send_packed_command([pack_command(command)])  # type: ignore[no-untyped-call]
-        except (RedisError, OSError):
+        except RedisError, OSError:
             self._fall_back()
         return pending
 
@@ -103,7 +103,7 @@ class Pipeline:
             except ResponseError:
                 self._skip_later_replies()
                 self._fall_back()
-            except (RedisError, OSError):
+            except RedisError, OSError:
                 self._fall_back()
             else:
                 self._pending.popleft().set_result(reply)
@@ -225,7 +225,7 @@ class BlockingClient:
         """
         try:
             pool = self._pool(key)
-        except (RedisError, RedisClusterException, OSError, SpillUnavailableError):
+        except RedisError, RedisClusterException, OSError, SpillUnavailableError:
             return None
         pipeline = self._pipelines.get(pool)
         if pipeline is None or not pipeline.is_usable:
@@ -249,7 +249,7 @@ class BlockingClient:
         return None
 
     @cached_property
-    def _client(self) -> "Redis | RedisCluster":
+    def _client(self) -> Redis | RedisCluster:
         endpoints = [self._sentinels.find_master(ANSWER_TIMEOUT)] if self._sentinels else self._address.endpoints
         client = _new_client(self._address, endpoints, self._tls)
         # By default redis-py builds a dictionary for each of millions of entries.
@@ -257,7 +257,7 @@ class BlockingClient:
         return client
 
 
-def _new_client(address: Address, endpoints: Sequence[Endpoint], tls: TlsFiles) -> "Redis | RedisCluster":
+def _new_client(address: Address, endpoints: Sequence[Endpoint], tls: TlsFiles) -> Redis | RedisCluster:
     common: dict[str, Any] = {
         "username": address.username,
         "password": address.password,

@@ -91,7 +91,7 @@ class BlockingSentinels:
             raise FailoverError(REPLACING.format(report.endpoint))
         return report
 
-    def _ask(self, links: Sequence["_BlockingLink"]) -> list[MasterReport]:
+    def _ask(self, links: Sequence[_BlockingLink]) -> list[MasterReport]:
         return [report for link in links if (report := link.ask(self._address))]
 
 

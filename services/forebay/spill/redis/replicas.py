@@ -55,7 +55,7 @@ class Replication(NamedTuple):
     replicas: Sequence[Replica] = ()
 
     @classmethod
-    def parse(cls, reply: Reply) -> "Replication":
+    def parse(cls, reply: Reply) -> Replication:
         """Read the reply to INFO REPLICATION."""
         if isinstance(reply, ResponseError):
             return cls()
@@ -68,7 +68,7 @@ class Replication(NamedTuple):
         """The replicas that have reported to the master recently, and are therefore worth waiting for."""
         return [replica for replica in self.replicas if replica.is_responsive]
 
-    def without_backups(self) -> "Replication":
+    def without_backups(self) -> Replication:
         """Return a copy without backup clients such as `redis-cli --rdb`, which are listed as replicas with port 0."""
         return self._replace(replicas=[replica for replica in self.replicas if replica.endpoint.port])
 

@@ -64,7 +64,7 @@ class MasterReport(NamedTuple):
     """
 
     @classmethod
-    def parse(cls, master: Fields, replicas: Sequence[Fields] | None, address: Endpoint | None) -> "MasterReport":
+    def parse(cls, master: Fields, replicas: Sequence[Fields] | None, address: Endpoint | None) -> MasterReport:
         """Build a report from a Sentinel's replies.
 
         `master` is one item of SENTINEL MASTERS. `replicas` and `address` are the replies to SENTINEL REPLICAS and

@@ -151,8 +151,7 @@ class _AsyncLink(SentinelLink):
 
 
 def _new_client(arguments: Login) -> Redis:
-    # With `socket_timeout`, redis-py can lose a cancellation on Python 3.11.
-    # See https://github.com/python/cpython/issues/86296.
-    client = Redis(retry=Retry(NoBackoff(), 0), **arguments | {"socket_timeout": None})
+    options: Login = arguments | {"socket_timeout": None}  # Callers set the timeout.
+    client = Redis(retry=Retry(NoBackoff(), 0), **options)
     client.connection_pool.connection_class = TlsConnection if arguments.get("ssl") else TcpConnection
     return client

@@ -23,13 +23,13 @@ INITIAL_BACKOFF = 0.1
 class SessionListener(Protocol):
     """The interface of an object that is notified when connections to a Redis server open and close."""
 
-    async def joined(self, server: "RedisServer", session: RedisSession) -> None:
+    async def joined(self, server: RedisServer, session: RedisSession) -> None:
         """Handle newly opened connections to a Redis server, before any other code uses them.
 
         Raise `SpillUnavailableError` to reject them.
         """
 
-    def left(self, server: "RedisServer | None", error: SpillError) -> None:
+    def left(self, server: RedisServer | None, error: SpillError) -> None:
         """Handle the loss of the connections to a Redis server, or a failure to open them.
 
         `server` is None if no server is known yet.

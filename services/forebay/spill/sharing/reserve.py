@@ -34,7 +34,7 @@ class ServerMemory(NamedTuple):
     free: int
 
     @classmethod
-    def parse(cls, info: Mapping[str, str]) -> "ServerMemory":
+    def parse(cls, info: Mapping[str, str]) -> ServerMemory:
         """Read the sections `memory` and `keyspace` of INFO."""
         limit = int(info.get("maxmemory", 0))
         if not limit or _is_cache(info):

@@ -24,7 +24,7 @@ class RemovedPositions:
     """The removed entries as ascending (first, last) ranges of their positions in the Redis stream."""
 
     @classmethod
-    def parse(cls, text: str) -> "RemovedPositions":
+    def parse(cls, text: str) -> RemovedPositions:
         """Parse a list of inclusive ranges, such as `1-500 502-502`. Raises `ValueError`."""
         pairs = (part.split("-") for part in text.split())
         return cls(tuple((int(first), int(last)) for first, last in pairs))
@@ -32,7 +32,7 @@ class RemovedPositions:
     def __str__(self) -> str:
         return " ".join(f"{first}-{last}" for first, last in self.ranges)
 
-    def plus(self, positions: Iterable[int], passed: int = 0) -> "RemovedPositions":
+    def plus(self, positions: Iterable[int], passed: int = 0) -> RemovedPositions:
         """Return a copy of this set in which more entries of the stream count as removed.
 
         They are the entries at `positions`, and the first `passed` entries of the stream.

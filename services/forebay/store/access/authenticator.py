@@ -2,7 +2,6 @@
 
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Sequence
-from typing import TypeVar
 
 from forebay.api.password_file import MAX_NAME_LENGTH
 from forebay.runtime.clock import Clock
@@ -12,9 +11,6 @@ from forebay.store.access.hashing import PasswordChecker
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, User
 from forebay.store.access.users import Users
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 FREE_GUESSES, GUESS_SECONDS = 10, 5.0
 """Limits on password guessing, for each pair of client address and user name.
@@ -166,7 +162,7 @@ class Authenticator:
         return MqttClient(user, device) if device else user
 
 
-def _remember(recent: OrderedDict[K, V], key: K, value: V) -> None:
+def _remember[K, V](recent: OrderedDict[K, V], key: K, value: V) -> None:
     recent[key] = value
     recent.move_to_end(key)
     if len(recent) > MAX_TRACKED:

@@ -30,11 +30,11 @@ class Rules(NamedTuple):
     subscribe: tuple[str, ...] = ()
     deny: tuple[str, ...] = ()
 
-    def plus(self, rule: MqttRule) -> "Rules":
+    def plus(self, rule: MqttRule) -> Rules:
         """Return a copy of this rule set, extended by the publish, subscribe and deny filters of `rule`."""
         return Rules(self.publish + rule.publish, self.subscribe + rule.subscribe, self.deny + rule.deny)
 
-    def includes(self, other: "Rules") -> bool:
+    def includes(self, other: Rules) -> bool:
         """Return whether these rules allow at least what `other` allows, and deny no more than it denies.
 
         Filters are compared one by one, so the result is False if several filters only cover another one together.

@@ -20,7 +20,7 @@ class DeviceEntry(NamedTuple):
     password: str | None = None
     rules: Mapping[str, Rules] = _NO_RULES
 
-    def includes(self, previous: "DeviceEntry") -> bool:
+    def includes(self, previous: DeviceEntry) -> bool:
         """Return whether this entry has the same password as `previous`, and MQTT rules that allow at least as much."""
         return self.password == previous.password and all(
             self.rules.get(host, Rules()).includes(previous.rules.get(host, Rules()))
@@ -47,7 +47,7 @@ class Fleet:
     """
 
     @classmethod
-    def read(cls, user: StoreUser, document: ConfigDocument, parse: Callable[[str], PasswordFile]) -> "Fleet":
+    def read(cls, user: StoreUser, document: ConfigDocument, parse: Callable[[str], PasswordFile]) -> Fleet:
         """Build a StoreUser's device settings from its MQTT rules and password files.
 
         `parse` is called to parse the text of each password file.

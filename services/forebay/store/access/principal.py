@@ -101,7 +101,7 @@ class Principal:
         """
         return [Scope(pattern)]
 
-    def for_client(self, client_id: str) -> "Principal":
+    def for_client(self, client_id: str) -> Principal:
         """Return the principal that applies when the caller connects as the MQTT client with this ID."""
         return self
 

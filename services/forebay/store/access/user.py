@@ -34,12 +34,12 @@ class PasswordHash:
     digest: bytes = field(repr=False)
 
     @classmethod
-    def of(cls, password: str) -> "PasswordHash":
+    def of(cls, password: str) -> PasswordHash:
         """Hash a plain-text password, so that the time to compare it does not depend on the password's length."""
         return cls(b"", hashlib.sha256(password.encode()).digest())
 
     @classmethod
-    def parse(cls, text: str) -> "PasswordHash":
+    def parse(cls, text: str) -> PasswordHash:
         """Read RabbitMQ's `password_hash`. Raises `ValueError`."""
         data = b64decode(text, validate=True)
         if len(data) - SALT_BYTES not in ALGORITHMS:
@@ -64,7 +64,7 @@ class LoginSettings:
         """Return the first of the user's password hashes that matches `password`, or None."""
         return next((hashed for hashed in self.passwords if hashed.accepts(password)), None)
 
-    def continues(self, previous: "LoginSettings") -> bool:
+    def continues(self, previous: LoginSettings) -> bool:
         """Return whether a user's clients may stay logged in when these settings replace `previous`.
 
         They may, unless the user had passwords and none of them is still valid.
@@ -120,7 +120,7 @@ class User(TopicAccess):
     def _build_filters(self) -> dict[str, TopicFilters]:
         return self.filters_of(self.name, "")
 
-    def includes(self, previous: "User") -> bool:
+    def includes(self, previous: User) -> bool:
         """Return whether this version of a user is certain to have all the access that the version `previous` had.
 
         If so, the user's existing connections can stay open. Any change to the CAs of the user's devices counts as a
@@ -139,7 +139,7 @@ class User(TopicAccess):
             and all(self._includes_host(previous, granted) for granted in old.permissions)
         )
 
-    def _includes_host(self, previous: "User", granted: HostPermission) -> bool:
+    def _includes_host(self, previous: User, granted: HostPermission) -> bool:
         host = granted.virtual_host
         if (present := self.hosts.get(host)) is None:
             return False
@@ -165,7 +165,7 @@ class User(TopicAccess):
         name = self.topic_name if split(exchange)[1] == TOPIC_EXCHANGE else self.name
         return self.topics.get((exchange, permission), ".*").replace("{username}", with_names("{username}", name, ""))
 
-    def update(self, login: LoginSettings, hosts: set[str], wider: "User | None" = None) -> None:
+    def update(self, login: LoginSettings, hosts: set[str], wider: User | None = None) -> None:
         """Update this user in place, after a configuration change that takes no permission away.
 
         `wider` has the user's new permissions, if they have changed. `hosts` are the existing virtual hosts. The user

@@ -72,7 +72,7 @@ class Users:
 
     def updated(
         self, document: ConfigDocument, store: NamespacedName, check_certificate: Callable[[str], None]
-    ) -> "Users":
+    ) -> Users:
         """Return the `Users` that a newer configuration document defines.
 
         A user that loses no access normally keeps its existing `User` object. The callback `check_certificate` is given
@@ -118,7 +118,7 @@ class Users:
         users._report_fleets(valid)
         return users
 
-    def _parsed(self, text: str, earlier: "Users") -> PasswordFile:
+    def _parsed(self, text: str, earlier: Users) -> PasswordFile:
         self.files[text] = earlier.files.get(text) or parse_password_file(text)
         return self.files[text]
 

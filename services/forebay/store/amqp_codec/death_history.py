@@ -21,7 +21,7 @@ def read_deaths(headers: dict[str, Any], virtual_host: str) -> list[pb.Death]:
     first = headers.get("x-first-death-queue"), headers.get("x-first-death-reason")
     try:
         return [_death(entry, first, virtual_host) for entry in headers.get(DEATH_HEADER, ())]
-    except (LookupError, TypeError, ValueError, AttributeError):
+    except LookupError, TypeError, ValueError, AttributeError:
         return []
 
 

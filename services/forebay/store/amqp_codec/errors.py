@@ -39,7 +39,7 @@ class AmqpError(Exception):
         """The name of this error's cause, which is used as a metric label."""
 
     @classmethod
-    def of(cls, error: ServiceError) -> "AmqpError":
+    def of(cls, error: ServiceError) -> AmqpError:
         """Translate an error of the broker."""
         if isinstance(error, NotFoundError):
             queue = error.resource.name if error.resource and error.resource.kind == "StoreQueue" else None
@@ -53,7 +53,7 @@ class AmqpError(Exception):
         return cls(code, error.message, error.reason)
 
     @classmethod
-    def in_exclusive_use(cls, queue: str, error: ServiceError) -> "AmqpError":
+    def in_exclusive_use(cls, queue: str, error: ServiceError) -> AmqpError:
         """Return the AMQP error for a queue that another consumer uses exclusively.
 
         Standby consumers recognize its text, and try again later.
@@ -61,7 +61,7 @@ class AmqpError(Exception):
         return cls(Code.ACCESS_REFUSED, f"{describe('queue', queue)} in exclusive use: {error.message}")
 
     @classmethod
-    def acknowledgement_timeout(cls, channel: int, timeout_ms: int, error: ServiceError) -> "AmqpError":
+    def acknowledgement_timeout(cls, channel: int, timeout_ms: int, error: ServiceError) -> AmqpError:
         """Translate `ACK_TIMEOUT`. The text begins with RabbitMQ's exact wording, which NServiceBus looks for."""
         expected = (
             f"delivery acknowledgement on channel {channel} timed out. Timeout value used: {timeout_ms} ms. "

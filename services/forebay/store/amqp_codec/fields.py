@@ -85,7 +85,7 @@ class Reader:
             inner.value(1)
             yield name, inner.data[start : inner.at]
 
-    def _nested(self, depth: int) -> "Reader":
+    def _nested(self, depth: int) -> Reader:
         if depth >= MAX_DEPTH:
             raise AmqpError(Code.FRAME_ERROR, f"tables and arrays are nested more than {MAX_DEPTH} levels deep")
         return Reader(self.long_bytes())

@@ -50,7 +50,7 @@ class Method(IntEnum):
 
     layout: str
 
-    def __new__(cls, class_id: int, method_id: int, layout: str = "") -> "Method":
+    def __new__(cls, class_id: int, method_id: int, layout: str = "") -> Method:
         """Create the enum member for an AMQP method. `layout` describes the types of its fields."""
         member = int.__new__(cls, class_id << 16 | method_id)
         member._value_ = int(member)

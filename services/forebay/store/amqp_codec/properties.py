@@ -37,7 +37,7 @@ class Properties(dict[str, bytes]):
     """The AMQP properties of a message, as a dictionary from property name to its encoded bytes."""
 
     @classmethod
-    def decode(cls, data: bytes) -> "Properties":
+    def decode(cls, data: bytes) -> Properties:
         """Split the flags and properties of a content header. Raises `AmqpError`."""
         reader, found = Reader(data), cls()
         if (flags := reader.number(SHORT)) & 3:
@@ -51,7 +51,7 @@ class Properties(dict[str, bytes]):
         return found
 
     @classmethod
-    def of(cls, message: pb.Message) -> "Properties":
+    def of(cls, message: pb.Message) -> Properties:
         """Return the properties of a stored message, whichever protocol has published it."""
         if message.amqp_properties:
             return cls.decode(message.amqp_properties)

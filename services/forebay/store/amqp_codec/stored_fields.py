@@ -81,7 +81,7 @@ def translate(data: bytes) -> tuple[bytes, pb.Message, dict[str, bytes], bool]:
             if field_tag and value[0]:
                 parts.append(field_tag + value if value.isascii() else _text_field(name, value[1:]))
             at = end
-    except (IndexError, struct.error):
+    except IndexError, struct.error:
         raise _truncated() from None
     if at != len(data):
         raise AmqpError(Code.FRAME_ERROR, f"the properties take {at} bytes, but their frame has {len(data)} for them")

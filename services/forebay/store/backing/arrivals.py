@@ -26,10 +26,10 @@ class Arrivals(Sequence[Arrival]):
         self,
         contents: list[bytes],
         ids: list[bytes],
-        sizes: "array[int]",
+        sizes: array[int],
         *,
         stored: bytes | None = None,
-        expiries: "array[int] | None" = None,
+        expiries: array[int] | None = None,
         priorities: list[int] | None = None,
         persistent: bool | bytes = True,
     ) -> None:
@@ -42,7 +42,7 @@ class Arrivals(Sequence[Arrival]):
         self.persistent = persistent
 
     @classmethod
-    def of(cls, arrivals: Sequence[Arrival]) -> "Arrivals":
+    def of(cls, arrivals: Sequence[Arrival]) -> Arrivals:
         """Convert newly published messages to columnar form, with one list for each field.
 
         There must be at least one message.
@@ -98,7 +98,7 @@ class Arrivals(Sequence[Arrival]):
             start = stop
         return runs
 
-    def select(self, positions: Sequence[int]) -> "Arrivals":
+    def select(self, positions: Sequence[int]) -> Arrivals:
         """Return the messages at these ascending positions."""
         if len(positions) == len(self.ids):
             return self

@@ -73,7 +73,7 @@ def count_delivery(index: QueueIndex, run: Run) -> None:
         record_deliveries(index, run.first, (min(times + 1, MAX_COUNTED) for times in run.deliveries))
 
 
-def deliveries_after_requeue(run: Run) -> "array[int] | None":
+def deliveries_after_requeue(run: Run) -> array[int] | None:
     """Return the delivery counts that a batch of unacknowledged messages will have once it is requeued.
 
     The current delivery is added if the batch's `counted` flag is set. None means that all counts are 0.

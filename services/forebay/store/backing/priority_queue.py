@@ -5,7 +5,6 @@ from contextlib import ExitStack
 from itertools import groupby, repeat
 from math import inf
 from operator import attrgetter, methodcaller
-from typing import TypeVar
 
 from forebay.msgstore.queue_index.shared_marks import common_marks
 from forebay.store.backing.arrivals import Arrivals
@@ -21,8 +20,6 @@ from forebay.store.backing.protocol import (
     set_deliveries,
 )
 from forebay.store.backing.run import Arrival, Run, Span, make_span, total
-
-T = TypeVar("T")
 
 RANK = 48
 """Number of low bits in a priority queue's message position that hold the message's sequence number.

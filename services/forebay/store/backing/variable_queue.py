@@ -93,7 +93,7 @@ class VariableQueue:
         *,
         checked: bool = False,
         preload: int | None = None,
-    ) -> "VariableQueue":
+    ) -> VariableQueue:
         """Create a queue with the messages that `index` has recovered from disk.
 
         `preload` limits the number of messages that are read into memory while the queue opens.

@@ -64,7 +64,7 @@ class _Object(NamedTuple):
     entry: ImportedExchange | ImportedQueue
 
     @classmethod
-    def of(cls, host: str, entry: ImportedExchange | ImportedQueue) -> "_Object":
+    def of(cls, host: str, entry: ImportedExchange | ImportedQueue) -> _Object:
         kind = DestinationType.QUEUE if isinstance(entry, ImportedQueue) else DestinationType.EXCHANGE
         return cls(kind, qualify(host, entry.name), entry)
 

@@ -5,16 +5,12 @@ To save work, only the results on the requested page are converted to API messag
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Generic, TypeVar
-
-E = TypeVar("E")
-M = TypeVar("M")
 
 Key = tuple[str | float, ...]
 
 
 @dataclass(frozen=True)
-class Listing(Generic[E, M]):
+class Listing[E, M]:
     """The unsorted results of a list request, such as all visible queues.
 
     `key` gives a result's sort key, and `describe` converts it to an API message.

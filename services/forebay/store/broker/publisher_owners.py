@@ -42,7 +42,7 @@ class NameHolder:
     order: int = field(default_factory=_ORDER.__next__)
     """Serial number of the stream, which is higher for one that was opened later."""
 
-    def continues(self, other: "NameHolder") -> bool:
+    def continues(self, other: NameHolder) -> bool:
         """Return whether this stream may come from the same publisher as the earlier stream `other`.
 
         Both must have the same owner ID. This stream must also begin with a higher sequence number, or with the same

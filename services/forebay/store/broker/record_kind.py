@@ -6,17 +6,13 @@ Each kind has a key prefix, and codecs for its keys and values.
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from forebay.store.broker.table import Table
 
-K = TypeVar("K")
-V = TypeVar("V")
-Stored = TypeVar("Stored", str, bytes)
-
 
 @dataclass(frozen=True)
-class Codec(Generic[V, Stored]):
+class Codec[V, Stored: (str, bytes)]:
     """Converts a key or a value to its stored form, and back."""
 
     encode: Callable[[V], Stored]
@@ -47,7 +43,7 @@ Decoding ignores anything after the first word of the text.
 
 
 @dataclass(frozen=True)
-class RecordKind(Generic[K, V]):
+class RecordKind[K, V]:
     """Typed access to the records of a key-value table that share one key prefix.
 
     Every change to a table goes through a `RecordKind`, so that each record has a defined format.

@@ -18,7 +18,7 @@ class RequeueDelays:
         self._uid = uid
 
     @classmethod
-    def load(cls, table: Table) -> dict[str, "RequeueDelays"]:
+    def load(cls, table: Table) -> dict[str, RequeueDelays]:
         """Read the stored redelivery delays of all queues from `table`, and return them by queue ID."""
         queues: dict[str, RequeueDelays] = {}
         for (uid, level, seq), due_ms in REQUEUE.items(table):

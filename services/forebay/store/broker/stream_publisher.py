@@ -159,5 +159,5 @@ def _check_origin(origin: pb.Origin, count: int) -> None:
     numbers = list(origin.numbers)
     if len(numbers) != count:
         raise invalid_field("origin.numbers", f"has {len(numbers)} numbers for {count} messages: send one for each")
-    if not all(map(lt, numbers, numbers[1:])):
+    if not all(map(lt, numbers, numbers[1:], strict=False)):
         raise invalid_field("origin.numbers", "is not strictly ascending: start a new request where the numbers fall")

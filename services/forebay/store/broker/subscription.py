@@ -34,7 +34,7 @@ class Receiver(Protocol):
         ...
 
     def deliver(
-        self, subscription: "Subscription", contents: Sequence[bytes], earlier: Sequence[int], first: int
+        self, subscription: Subscription, contents: Sequence[bytes], earlier: Sequence[int], first: int
     ) -> None:
         """Send stored messages to the client, with delivery numbers that start at `first`.
 
@@ -42,7 +42,7 @@ class Receiver(Protocol):
         """
         ...
 
-    def cancelled(self, subscription: "Subscription", error: ServiceError) -> None:
+    def cancelled(self, subscription: Subscription, error: ServiceError) -> None:
         """Handle a subscription that has ended with `error`, because its queue cancelled it or a delivery failed."""
         ...
 

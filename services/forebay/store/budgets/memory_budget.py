@@ -106,7 +106,7 @@ class MemoryBudget:
         unused = self.unused_reserves(self.kinds)
         return Reserves(int(self.free / weight), {host: int(left / weight) for host, left in unused.items()})
 
-    def unused_reserves(self, kinds: Iterable["MemoryQuota"]) -> dict[str, float]:
+    def unused_reserves(self, kinds: Iterable[MemoryQuota]) -> dict[str, float]:
         """Return, by virtual host, how many bytes of the memory reserved for it are unused.
 
         Only the memory that the quotas in `kinds` track counts as used.

@@ -76,7 +76,7 @@ class MemoryShares:
     """
 
     @classmethod
-    def of(cls, spec: StoreSpec) -> "MemoryShares":
+    def of(cls, spec: StoreSpec) -> MemoryShares:
         """Compute the memory limit of each use, such as caching and deliveries, from a Store's spec."""
         space, watermark = headroom(spec.memory.limit), spec.memory.high_watermark
         budget, below_pressure = int(space * BUDGET_SHARE), round(space * HIGH)
@@ -96,7 +96,7 @@ class MemoryShares:
             mqtt_weight=budget / mqtt,
         )
 
-    def within(self, free: float, held: int, *, is_near_alarm: bool) -> "MemoryShares":
+    def within(self, free: float, held: int, *, is_near_alarm: bool) -> MemoryShares:
         """Return a copy of these limits, reduced because only `free` bytes of the memory budget are left.
 
         The limits for the cache, unsaved index entries and incoming messages shrink. With `is_near_alarm`, so does the

@@ -82,7 +82,7 @@ class Quota:
         """Return the configured limit of a virtual host."""
         return getattr(self._tenants.limits.get(host), self._setting, None)
 
-    def reserves(self) -> "Reserves":
+    def reserves(self) -> Reserves:
         """Return a snapshot of how much of this quota's budget is free.
 
         Part of the budget is reserved for each virtual host that has users. The snapshot also says how much of each
@@ -93,7 +93,7 @@ class Quota:
         share = int(budget * RESERVED_SHARE / max(1, len(hosts)))
         return Reserves(budget - self.total_cost, {host: max(0, share - self.costs[host]) for host in hosts})
 
-    def capacity(self, host: str, reserves: "Reserves") -> int:
+    def capacity(self, host: str, reserves: Reserves) -> int:
         """Estimate how many objects, such as queues, a virtual host could have in total within the budget.
 
         Any limit that is configured for the virtual host is ignored.
@@ -130,7 +130,7 @@ class Quota:
         allowed = Count(limit, self.subject.removesuffix("s"), self.subject)
         return f"virtual host {host!r} has reached its limit of {allowed}: {remedy}"
 
-    def reserve_problem(self, host: str, cost: int, reserves: "Reserves") -> str:
+    def reserve_problem(self, host: str, cost: int, reserves: Reserves) -> str:
         """Return why a virtual host has no room for `cost` in a budget that it shares with others, or "" if it has.
 
         The result is always empty if no other virtual host has a reserve in the budget.

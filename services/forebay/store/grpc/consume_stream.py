@@ -39,7 +39,7 @@ class ConsumeStream:
         if self._reading:
             self._reading.cancel()
 
-    async def run(self, requests: AsyncIterator[pb.ConsumeRequest]) -> AsyncGenerator[bytes, None]:
+    async def run(self, requests: AsyncIterator[pb.ConsumeRequest]) -> AsyncGenerator[bytes]:
         """Yield serialized responses until the client half-closes. The first request has already been consumed.
 
         Raises `InvalidArgumentError` for an invalid settlement, `UnavailableError` after `end`, or the session's
@@ -66,7 +66,7 @@ class ConsumeStream:
             reading.cancel()
             self._session.close()
 
-    def _leave(self, _: "asyncio.Task[None]") -> None:
+    def _leave(self, _: asyncio.Task[None]) -> None:
         """Requeue the client's unsettled deliveries. Pending settlements are still committed and reported."""
         self._session.leave()
         self._wakeup.set()

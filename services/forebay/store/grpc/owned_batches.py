@@ -34,7 +34,7 @@ class OwnedBatches:
         self._opened = False
         self._decided = False
 
-    def __aiter__(self) -> "OwnedBatches":
+    def __aiter__(self) -> OwnedBatches:
         return self
 
     def __anext__(self) -> Awaitable[PublishBatch]:

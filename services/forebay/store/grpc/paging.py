@@ -8,11 +8,13 @@ import base64
 import heapq
 import json
 import secrets
-from typing import Generic, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
+
+from google.protobuf.message import Message
 
 from forebay.runtime.errors import AbortedError, invalid_field
-from forebay.runtime.grpc.response_size import M, batches
-from forebay.store.broker.listing import E, Key, Listing
+from forebay.runtime.grpc.response_size import batches
+from forebay.store.broker.listing import Key, Listing
 
 MAX_PAGE_SIZE = 5000
 _THIS_PROCESS = secrets.token_hex(8)
@@ -26,7 +28,7 @@ class PageRequest(Protocol):
     page_token: str
 
 
-class Page(NamedTuple, Generic[M]):
+class Page[M](NamedTuple):
     """One page of a listing: its entries, and the token and offset of the next page.
 
     The offset is 0 on the last page, and on a page that was requested by token.
@@ -37,7 +39,7 @@ class Page(NamedTuple, Generic[M]):
     next_offset: int = 0
 
 
-def cut_page(listing: Listing[E, M], request: PageRequest, offset: int = 0) -> Page[M]:
+def cut_page[E, M: Message](listing: Listing[E, M], request: PageRequest, offset: int = 0) -> Page[M]:
     """Return the page of `listing` that `request` asks for, shortened if necessary to fit in one response.
 
     Raises `InvalidArgumentError` for an invalid token, and `AbortedError` for one that has expired.
@@ -69,7 +71,7 @@ def _write_token(kind: str, process: str, key: Key) -> str:
 def _read_token(token: str, kind: str, process: str) -> Key:
     try:
         own_kind, own_process, *key = json.loads(base64.urlsafe_b64decode(token))
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         raise invalid_field("page_token", _FOREIGN) from None
     if own_kind != kind:
         raise invalid_field("page_token", _FOREIGN)

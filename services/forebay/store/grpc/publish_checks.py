@@ -55,7 +55,7 @@ class CheckedBatches:
         self._isolates_faults = isolates_faults
         self._is_forwarding: bool | None = None
 
-    def __aiter__(self) -> "CheckedBatches":
+    def __aiter__(self) -> CheckedBatches:
         return self
 
     async def check(self, batch: PublishBatch | None = None) -> PublishBatch:

@@ -87,7 +87,7 @@ class PublishStream:
         self._wakeup.set()
         self._has_capacity.set()
 
-    async def run(self, requests: AsyncIterator[PublishBatch]) -> AsyncGenerator[pb.PublishResponse, None]:
+    async def run(self, requests: AsyncIterator[PublishBatch]) -> AsyncGenerator[pb.PublishResponse]:
         """Yield the responses to a stream of batches.
 
         Raises `InvalidArgumentError` for an invalid batch, after the outcomes of the earlier ones, and

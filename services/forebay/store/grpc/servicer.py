@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import aclosing, closing, contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import grpc
 
@@ -44,7 +44,6 @@ from forebay.util.qualified_names import DEFAULT_HOST
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Handler
 
-S = TypeVar("S")
 Context = grpc.aio.ServicerContext[Any, Any]
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
@@ -482,7 +481,7 @@ def peer_name(context: Context) -> str:
 
 
 @contextmanager
-def _registered(streams: set[S], stream: S) -> Iterator[None]:
+def _registered[S](streams: set[S], stream: S) -> Iterator[None]:
     streams.add(stream)
     try:
         yield

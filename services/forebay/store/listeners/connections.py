@@ -119,7 +119,7 @@ class Connection(asyncio.Protocol):
     handler.
     """
 
-    def __init__(self, owner: "Connections", listener: str, address: Address) -> None:
+    def __init__(self, owner: Connections, listener: str, address: Address) -> None:
         self.listener, self.address, self.peer = listener, address, str(address)
         self.id = secrets.token_hex(6)
         self.has_certificate = False

@@ -149,7 +149,7 @@ async def _receive(connection: socket.socket, size: int) -> bytes:
 class Pipe(asyncio.Protocol):
     """One side of a relayed connection. It reads only while the other side can write."""
 
-    other: "Pipe"
+    other: Pipe
     transport: asyncio.Transport | None = None
     lost = False
 

@@ -192,7 +192,7 @@ class WebSocket(ClientProtocol):
         try:
             handshake.receive_data(head)
             [request] = (event for event in handshake.events() if isinstance(event, events.Request))
-        except (RemoteProtocolError, ValueError):
+        except RemoteProtocolError, ValueError:
             self._reject(HTTPStatus.BAD_REQUEST, _EXPECTED)
             return
         subprotocol = next((name for name in request.subprotocols if name in SUBPROTOCOLS), None)

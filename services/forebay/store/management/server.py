@@ -69,7 +69,7 @@ class ManagementServer:
         """Set up the aiohttp application, so that it can serve management API connections."""
         await self._runner.setup()
 
-    def connection(self, client: Client) -> "ManagementConnection":
+    def connection(self, client: Client) -> ManagementConnection:
         """Create the protocol handler for a new HTTP connection."""
         return ManagementConnection(cast("web.Server", self._runner.server), client)
 
@@ -248,7 +248,7 @@ async def _report_errors(request: web.Request, handler: Handler) -> web.StreamRe
     except web.HTTPNotFound:
         problem = "a Store does not have this route: see the manual, and write the virtual host / as %2F"
         return _refuse(request, errors.NotFoundError(problem))
-    except (web.HTTPBadRequest, web.RequestPayloadError, HttpProcessingError, ConnectionError):
+    except web.HTTPBadRequest, web.RequestPayloadError, HttpProcessingError, ConnectionError:
         return _refuse(request, _malformed())
     except Exception as failure:  # noqa: BLE001 an unexpected error is logged, and only its id is sent
         return _refuse(request, to_service_error(failure))

@@ -250,7 +250,7 @@ class FeedRecord(NamedTuple):
     packed_rows: bytes
 
     @classmethod
-    def of(cls, rows: Iterable[Row]) -> "FeedRecord":
+    def of(cls, rows: Iterable[Row]) -> FeedRecord:
         """Pack rows into one record. Each row says that a stored message is pending for a topic filter."""
         numbers: dict[str, int] = {}
         packed = [

@@ -7,7 +7,7 @@ from bisect import bisect_left, insort
 from collections.abc import Iterator
 from itertools import chain, islice, takewhile
 from operator import attrgetter
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 MAX_CHUNK = 1024
 """Maximum length of each chunk of the sorted topic list.
@@ -24,10 +24,7 @@ class HasTopic(Protocol):
     topic: str
 
 
-T = TypeVar("T", bound=HasTopic)
-
-
-class TopicIndex(Generic[T]):
+class TopicIndex[T: HasTopic]:
     """A collection of objects that is sorted by MQTT topic, and can be searched with a topic filter.
 
     Do not change it while iterating over it.

@@ -27,7 +27,7 @@ class Policy:
     """The settings that the policy applies to queues."""
 
     @classmethod
-    def of(cls, resource: StorePolicy) -> "Policy":
+    def of(cls, resource: StorePolicy) -> Policy:
         """Build a policy from a StorePolicy resource. Raises `FieldError` if a pattern is too complex."""
         spec = resource.spec
         for field, pattern in (("pattern", spec.pattern), ("exclude", spec.exclude)):

@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import replace
 from datetime import timedelta
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from forebay.api.queue_settings import POLICY_SETTINGS, Settings, complete, to_definition
 from forebay.api.v1alpha1 import PolicyTarget, StoreSpec
@@ -33,7 +33,7 @@ class _Defaults(NamedTuple):
     quorum_priorities: bool
 
     @classmethod
-    def of(cls, host: QueueDefaults, store: QueueDefaults) -> "_Defaults":
+    def of(cls, host: QueueDefaults, store: QueueDefaults) -> _Defaults:
         """Combine the defaults of a virtual host with those of its Store."""
         timeout = host.ack_timeout or store.ack_timeout
         limit = host.quorum_delivery_limit or store.quorum_delivery_limit
@@ -60,7 +60,7 @@ class PolicySet:
         self._matchers = {host: PolicyMatcher(group) for host, group in by_host.items()}
         self._has_alternates = any(policy.spec.alternate_exchange is not None for policy in self.policies)
 
-    def is_like(self, other: "PolicySet") -> bool:
+    def is_like(self, other: PolicySet) -> bool:
         """Return whether another policy set has the same policies, in the same order, and the same defaults."""
         return self._inputs == other._inputs
 
@@ -97,7 +97,9 @@ class PolicySet:
         if not (policies or queue.inherits or self._default_source(queue).settings):
             return queue
         values = _values(self._resolve(queue, policies))
-        settings = _UNSET | {"overflow": default_overflow(queue.stated, declared=queue.declared)} | values
+        settings: dict[str, Any] = (
+            _UNSET | {"overflow": default_overflow(queue.stated, declared=queue.declared)} | values
+        )
         if "delivery_limit" not in queue.stated:
             settings["lifts_delivery_limit"] = values.get("delivery_limit") == 0
         if (exchange := settings["dead_letter_exchange"]) is not None:

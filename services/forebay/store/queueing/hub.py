@@ -160,7 +160,7 @@ class QueueHub:
         *,
         minimum: MinimumReplicas | None = None,
         on_blocked: Callable[[str], None] = lambda _: None,
-    ) -> "QueueHub":
+    ) -> QueueHub:
         """Recover all queues. One that fails to open is retried while the others run."""
         hub = cls(
             storage,

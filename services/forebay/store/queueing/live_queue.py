@@ -92,7 +92,7 @@ That slows their publishers down while the queue pages its backlog out to disk.
 class MemoryHooks(NamedTuple):
     """The callbacks and the delivery budget through which a queue reports its memory use to the Store."""
 
-    changed: "Callable[[LiveQueue], None]"
+    changed: Callable[[LiveQueue], None]
     """Called when the memory that the queue uses may have changed."""
     grew: Callable[[int], None]
     """Callback that a queue calls when its memory use has grown, with the increase in bytes."""
@@ -111,11 +111,11 @@ class QueueListeners:
     If a callback raises an exception, that queue crashes.
     """
 
-    started: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
+    started: list[Callable[[LiveQueue], None]] = field(default_factory=list)
     """Functions called at each start of a queue, before it serves."""
-    unused: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
+    unused: list[Callable[[LiveQueue], None]] = field(default_factory=list)
     """Functions called when a queue's last consumer has gone."""
-    overflowed: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
+    overflowed: list[Callable[[LiveQueue], None]] = field(default_factory=list)
     """Functions called when a queue drops messages because of a length limit, or to free disk space."""
 
 
@@ -267,7 +267,7 @@ class LiveQueue:
         self.claim.note_overflow(runs)
         self._notify(self._listeners.overflowed)
 
-    def _notify(self, listeners: "Sequence[Callable[[LiveQueue], None]]") -> None:
+    def _notify(self, listeners: Sequence[Callable[[LiveQueue], None]]) -> None:
         for listener in listeners:
             listener(self)
 

@@ -95,7 +95,7 @@ class QueueProcess:
         links: HubLinks,
         followers: Followers | None,
         *,
-        on_started: "Callable[[QueueProcess, LiveQueue], None]",
+        on_started: Callable[[QueueProcess, LiveQueue], None],
         start_gate: asyncio.Event | None = None,
     ) -> None:
         """Create the supervisor of one queue.

@@ -51,7 +51,7 @@ def _describe(held: Iterable[range], digest: bytes) -> pb.LevelInventory:
 
 def held_in(level: pb.LevelInventory) -> Ranges:
     """Return the sequence numbers listed in a replica's description of one priority level."""
-    return list(map(range, level.bounds[::2], level.bounds[1::2]))
+    return list(map(range, level.bounds[::2], level.bounds[1::2], strict=False))
 
 
 def marks_digest(marks: Mapping[bytes, int]) -> bytes:

@@ -24,7 +24,7 @@ class Position(NamedTuple):
     step: int = 0
 
     @classmethod
-    def of(cls, message: pb.ReplicaPosition) -> "Position":
+    def of(cls, message: pb.ReplicaPosition) -> Position:
         """Build a replication position from its protobuf form."""
         return cls(message.epoch, message.step)
 

@@ -84,7 +84,7 @@ def _spark_condition(logged: Any) -> str:
     """
     try:
         parts = json.loads(logged)
-    except (TypeError, ValueError, RecursionError):
+    except TypeError, ValueError, RecursionError:
         parts = None
     if not isinstance(parts, list):
         raise ConditionError("the commit has no condition in a known form")
@@ -173,5 +173,5 @@ def _type_of(engine: QueryBuilder, expression: str) -> pa.DataType:
         with delta_errors("examine the condition"):
             query = f"SELECT {expression} FROM {_SCRATCH} LIMIT 0"  # noqa: S608 - the caller's own SQL
             return pa.schema(engine.execute(query).schema)[0].type
-    except (StorageError, ValueError):
+    except StorageError, ValueError:
         return pa.null()

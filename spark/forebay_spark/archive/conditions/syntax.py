@@ -8,7 +8,6 @@ ends at the next AND or OR, as in standard SQL. The engine would include the AND
 
 import re
 from dataclasses import dataclass
-from typing import TypeAlias
 
 MALFORMED = "it is not one SQL expression: check its keywords and parentheses, and nest at most 35 levels"
 TEXT = r"'(?:[^']|'')*'"
@@ -36,7 +35,7 @@ class Group:
     `function` is the name before the parentheses, if there is one.
     """
 
-    items: list["Expression"]
+    items: list[Expression]
     opening: str = "("
     function: str = ""
 
@@ -50,17 +49,17 @@ class Group:
 class Comparison:
     """A comparison of two expressions. BETWEEN is parsed into two comparisons."""
 
-    left: "Expression"
+    left: Expression
     operator: str
-    right: "Expression"
+    right: Expression
 
 
 @dataclass(frozen=True)
 class Membership:
     """A test of the form `subject IN (items)`."""
 
-    subject: "Expression"
-    items: list["Expression"]
+    subject: Expression
+    items: list[Expression]
 
 
 @dataclass(frozen=True)
@@ -70,12 +69,12 @@ class Case:
     `subject` is empty in the form `CASE WHEN ...`. The last item of `results` is the ELSE value.
     """
 
-    subject: "Expression"
-    tests: list["Expression"]
-    results: list["Expression"]
+    subject: Expression
+    tests: list[Expression]
+    results: list[Expression]
 
 
-Expression: TypeAlias = list[str | Group | Comparison | Membership | Case]
+type Expression = list[str | Group | Comparison | Membership | Case]
 
 
 def tokenize(condition: str) -> list[str]:

@@ -116,7 +116,7 @@ class Side:
         """Whether this operand of a SQL comparison is a duration: an INTERVAL, or a difference of two times."""
         return bool(pa.types.is_interval(self.kind) or pa.types.is_duration(self.kind))
 
-    def beside(self, other: "Side") -> str:
+    def beside(self, other: Side) -> str:
         """Return the SQL of this operand, with the casts that are needed to compare it with `other`."""
         if self.is_value:
             return _typed(self.text, _TIME if self.is_time and other.kind == pa.date32() else other.kind)
@@ -154,7 +154,7 @@ def equal_tuples(left: Sequence[Side], right: Sequence[Side]) -> tuple[str, str]
         raise ValueError(f"it compares {len(left)} with {len(right)} values: give both sides the same number")
     if len(left) == 1:
         return equal_sides(left[0], right[0])
-    lefts, rights = zip(*map(equal_sides, left, right), strict=True)
+    lefts, rights = zip(*map(equal_sides, left, right, strict=False), strict=True)
     return f"struct({', '.join(lefts)})", f"struct({', '.join(rights)})"  # no CAST may begin a plain tuple
 
 

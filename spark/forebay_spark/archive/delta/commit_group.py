@@ -4,13 +4,10 @@ import threading
 import time
 from collections.abc import Callable, Collection, Hashable, Sequence
 from dataclasses import dataclass
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 
 @dataclass
-class Submission(Generic[T]):
+class Submission[T]:
     """One thread's batch of archived messages while it waits for a shared Delta commit."""
 
     batch: T
@@ -19,7 +16,7 @@ class Submission(Generic[T]):
     is_done: bool = False
 
 
-class CommitGroup(Generic[T]):
+class CommitGroup[T]:
     """Combines the batches that several threads submit into one commit.
 
     One of the submitting threads calls the `commit` callback with all waiting batches. If the callback cannot include a

@@ -180,7 +180,7 @@ class DeltaLog:
                 version = table.version()
                 try:
                     return operation(table)
-                except (CommitFailedError, ConflictError):
+                except CommitFailedError, ConflictError:
                     self._advance(table)
                     if table.version() == version:  # not a conflict
                         raise

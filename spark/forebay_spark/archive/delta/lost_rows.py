@@ -77,7 +77,7 @@ def removed_rows(destination: Destination, entries: Iterable[Entry]) -> list[Los
                 is_first = np.append(True, np.diff(positions) != 1)
                 steps[queue, incarnation] += (positions[is_first], sign), (positions[np.roll(is_first, -1)] + 1, -sign)
                 stores[queue, incarnation] = store
-        except (FileNotFoundError, ArchiveError):
+        except FileNotFoundError, ArchiveError:
             unreadable.add(queue)
     found = [
         LostRows(queue, stores[queue, incarnation], incarnation, *_net_removed_positions(steps[queue, incarnation]))
@@ -100,7 +100,7 @@ def last_receipt(destination: Destination, files: Iterable[Location]) -> datetim
         for file in files:
             with open_parquet(access, access.open(), file) as parquet:
                 times += (pc.max(conform(rows, schema)[0]).as_py() for rows in read_batches(parquet, schema.names))
-    except (FileNotFoundError, ArchiveError):
+    except FileNotFoundError, ArchiveError:
         return None
     return max(filter(None, times), default=None)
 

@@ -247,7 +247,7 @@ class OverwrittenCommit:
                 if self._destination.storage.exists(self._location(file)):
                     entries.append({"add": file})
                     continue
-            except (ConditionError, ArchiveError, FileNotFoundError):
+            except ConditionError, ArchiveError, FileNotFoundError:
                 pass
             log.warning("the rows of %s cannot be added to the table again", self._location(file))
             lost[_source(file)] += json.loads(file["stats"])["numRecords"]

@@ -11,7 +11,7 @@ File merges, backfills and row deletions all use this module. Before each attemp
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
@@ -24,8 +24,6 @@ from forebay_spark.archive.files import DataFile
 from forebay_spark.archive.table import TableFile, live_paths, table_schema
 from forebay_spark.archive.tasks import INTERRUPTIONS
 from forebay_spark.runtime.locations import Location
-
-T = TypeVar("T")
 
 
 class Rewrite(NamedTuple):
@@ -79,7 +77,7 @@ class Replacement:
         return Revision(entries) if entries else None
 
 
-def in_waves(items: Sequence[T], size: int, work: Callable[[Sequence[T]], None]) -> Iterator[tuple[T, Exception]]:
+def in_waves[T](items: Sequence[T], size: int, work: Callable[[Sequence[T]], None]) -> Iterator[tuple[T, Exception]]:
     """Call `work` on `items` in groups of `size`, and yield each item that fails, with its error.
 
     A group that fails with `ForebayError` or `OSError` is split in half and retried, until the failing items are

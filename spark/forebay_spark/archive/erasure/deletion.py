@@ -115,7 +115,7 @@ class TableDeletion:
             condition = skipping_predicate(self._condition, schema.names)
             with delta_errors("skip files"):
                 names = {uri.rpartition("/")[2] for uri in table.file_uris(file_pruning_predicate=condition)}
-        except (StorageError, ValueError):  # it skips files only by simple conditions
+        except StorageError, ValueError:  # it skips files only by simple conditions
             return files
         names |= set(map(unquote, names))
         return [file for file in files if file.location.name in names]
@@ -146,7 +146,7 @@ class TableDeletion:
         try:
             self._log.reload()
             self._log.commit(revise)
-        except (BusyError, ArchiveError):  # after any other error, the commit may still arrive
+        except BusyError, ArchiveError:  # after any other error, the commit may still arrive
             self._discard(tasks.values(), ())
             raise
         used = [file for rewrite in replacement.rewrites for file in (*rewrite.new, *changes[rewrite.old[0]])]

@@ -107,7 +107,7 @@ def count_older_rows(
     return OlderRows(+found.unfilled, +found.undecided)
 
 
-def _count_nulls(searches: "FileSearches", access: ArrowFiles, files: Sequence[TableFile]) -> Iterator[_Nulls]:
+def _count_nulls(searches: FileSearches, access: ArrowFiles, files: Sequence[TableFile]) -> Iterator[_Nulls]:
     file_system = access.open()
     for file in files:
         with open_parquet(access, file_system, file.location) as parquet:
@@ -131,7 +131,7 @@ def _within_row_limit(nulls: Sequence[_Nulls]) -> dict[Location, set[str]]:
 
 
 def _parse_bodies(
-    searches: "FileSearches", chosen: Mapping[Location, set[str]], access: ArrowFiles, files: Sequence[TableFile]
+    searches: FileSearches, chosen: Mapping[Location, set[str]], access: ArrowFiles, files: Sequence[TableFile]
 ) -> Iterator[tuple[tuple[Location, str], _Parsed]]:
     file_system = access.open()
     parsed_bytes = Counter[str]()
@@ -164,7 +164,7 @@ class FileSearches:
     def __reduce__(self) -> tuple[type[Self], tuple[SchemaHistory, Collection[str]]]:
         return type(self), (self._history, self._names)
 
-    def of(self, file: TableFile) -> list["ColumnSearch"]:
+    def of(self, file: TableFile) -> list[ColumnSearch]:
         """Return a `ColumnSearch` for each column that may be newer than some of the file's rows."""
         return [search for search in self._of_queue(file.queue) if search.concerns(file)]
 
@@ -172,7 +172,7 @@ class FileSearches:
         """Return the data files that may contain rows archived before one of the searched columns was added."""
         return list(filter(self.of, files))
 
-    def _create(self, queue: str) -> list["ColumnSearch"]:
+    def _create(self, queue: str) -> list[ColumnSearch]:
         columns = (column for column in self._history.current(queue).columns if not column.hidden)
         named = (column for column in columns if column.name.lower() in self._names)
         return [ColumnSearch(self._history, queue, column, self._names) for column in named]

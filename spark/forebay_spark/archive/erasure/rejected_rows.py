@@ -81,7 +81,7 @@ class RejectedRows:
                 try:
                     data, version = self._storage.read_versioned(file)
                     rows = pq.read_table(pa.BufferReader(data))
-                except (FileNotFoundError, pa.ArrowInvalid):  # a task is still writing it, or was killed
+                except FileNotFoundError, pa.ArrowInvalid:  # a task is still writing it, or was killed
                     return 0
                 kept = rows.filter(_remaining(rows, queue, rules, deletion)) if len(rows) else rows
                 if not len(kept):

@@ -6,7 +6,7 @@ Finding the rows needs the deltalake package. Copying the files does not.
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import date
-from typing import NamedTuple, Self, TypeVar
+from typing import NamedTuple, Self
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -25,8 +25,6 @@ from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.table import TableFile
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles
-
-K = TypeVar("K")
 
 
 class StoredFile(NamedTuple):
@@ -100,7 +98,7 @@ def read_files(
                 yield file, rows
 
 
-def in_chunks(batches: Iterable[tuple[K, pa.RecordBatch]]) -> Iterator[list[tuple[K, pa.RecordBatch]]]:
+def in_chunks[K](batches: Iterable[tuple[K, pa.RecordBatch]]) -> Iterator[list[tuple[K, pa.RecordBatch]]]:
     """Group record batches into chunks of about `ROW_GROUP_BYTES`, since each evaluation has a fixed cost."""
     chunk = []
     size = 0

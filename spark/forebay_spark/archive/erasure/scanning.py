@@ -49,7 +49,7 @@ class _Outcome(NamedTuple):
     problem: str = ""
 
 
-def scan(destination: Destination, files: Sequence[TableFile], examine: Examine[T]) -> Iterator[T]:
+def scan[T](destination: Destination, files: Sequence[TableFile], examine: Examine[T]) -> Iterator[T]:
     """Run `examine` on a table's data files, and yield its results in file order.
 
     A large scan runs on the Spark executors if possible. Exceptions from `examine` propagate to the caller.
@@ -89,7 +89,7 @@ def _groups(files: Sequence[TableFile], rows: float) -> Iterator[list[TableFile]
         yield group
 
 
-def _run(destination: Destination, groups: Sequence[Sequence[TableFile]], examine: Examine[T]) -> list[_Outcome]:
+def _run[T](destination: Destination, groups: Sequence[Sequence[TableFile]], examine: Examine[T]) -> list[_Outcome]:
     # Spark sends the code of a nested function, so this one starts even where our modules cannot be imported.
     def attempt(work: bytes) -> tuple[bytes, str]:
         try:

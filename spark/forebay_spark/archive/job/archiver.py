@@ -236,7 +236,7 @@ class QueueArchiver:
             )
             verify_files(target.files, [file for result in results for file in result.rejected])
             return results, verify_files(target.files, [file for result in results for file in result.files])
-        except (ForebayError, OSError):
+        except ForebayError, OSError:
             with suppress(OSError):
                 session.ledger.check_current()  # the claim may be another run's by now
             if session.ledger.progress.ranges is None:  # let the next attempt choose another location
@@ -303,4 +303,4 @@ def _lossy_ranges(
     """
     starts = [level.start for level in batch.levels]
     ends = starts if missing_between(previous, starts, positions).lost == lost else batch.ends
-    return [span for span in map(range, previous.ends, ends) if span]
+    return [span for span in map(range, previous.ends, ends, strict=False) if span]

@@ -53,7 +53,7 @@ def time_zone(text: str) -> str:
     """Validate a command-line option as an IANA time zone name, and return it. Raises `ArgumentTypeError`."""
     try:
         return ZoneInfo(text.strip()).key
-    except (KeyError, ValueError, OSError):
+    except KeyError, ValueError, OSError:
         raise ArgumentTypeError(f"unknown time zone {text!r}: use an IANA name, e.g. Europe/Berlin") from None
 
 

@@ -203,7 +203,7 @@ def _write(tasks: Sequence[RowTask[Any]], schema: pa.Schema, batches: Iterable[A
     yield pa.record_batch({"result": [pickle.dumps(result)]})
 
 
-def _own_task(tasks: Sequence[RowTask[T]]) -> RowTask[T]:
+def _own_task[T](tasks: Sequence[RowTask[T]]) -> RowTask[T]:
     context = TaskContext.get()
     assert context is not None  # noqa: S101 - this runs in a task
     return tasks[context.partitionId()]

@@ -119,7 +119,7 @@ class TableRows:
         filled = [col.name for col in self.columns if not col.hidden and col.name not in self.preserved]
         return filled if self.keeps_values and self.constraints else []
 
-    def is_valid_under(self, later: "TableRows") -> bool:
+    def is_valid_under(self, later: TableRows) -> bool:
         """Return whether rows built with these settings are still valid after the settings changed to `later`.
 
         They are valid if the only change is that the table has more columns.

@@ -105,7 +105,7 @@ class _DevicePublisher:
         publisher = self._publisher
         try:
             yield publisher
-        except (UnknownPublisherError, NodeClosedError):
+        except UnknownPublisherError, NodeClosedError:
             if publisher is self._publisher and not self._process.stopping.is_set():
                 raise
 
@@ -232,7 +232,7 @@ async def _deliver(world, publisher, call):
     try:
         async with asyncio.timeout(None if factor == inf else factor * plan.call_seconds(call.publisher)):
             attempts = await publisher.deliver(call.samples, durable=call.durable, skip_suspended=call.skip_suspended)
-    except (TimeoutError, ExpiredError):
+    except TimeoutError, ExpiredError:
         return
     except ValueError:
         if plan.has_fault(FaultKind.LIMITED) and max(map(len, call.samples)) > LIMITED_SAMPLE:

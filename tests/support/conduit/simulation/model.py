@@ -124,7 +124,7 @@ class Machine:
     host: str
     round_trip: float
     """Of the machine's own link. A path between two machines has the longer of their round trips."""
-    node: "Machine | None" = field(default=None, repr=False)
+    node: Machine | None = field(default=None, repr=False)
     """The ConduitNode that a gRPC client or a Shovel uses."""
     load: Load | None = None
     subscriber: Subscriber | None = None

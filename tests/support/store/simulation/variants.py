@@ -78,7 +78,7 @@ class DamagedReplica(Schedule):
             bodies = [(b"<%d>" % next(self._numbers)).ljust(size) for _ in range(2)]
             self._bodies += bodies
             self.world.repeatable.update(bodies)  # A mirror that is catching up gets the two halves of a move apart.
-            await self.world.publish_messages(process, list(map(message, self.SOURCES, bodies)))
+            await self.world.publish_messages(process, list(map(message, self.SOURCES, bodies, strict=False)))
         elif kind == "numbered":
             await super()._call(process, kind)
 

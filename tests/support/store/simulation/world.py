@@ -280,7 +280,7 @@ class World:
             replica = self.nodes[name].process.pod.volume.replica
             found, counts = await _describe(self.nodes[name].process)
             assert found == expected, f"{name} differs from the primary"
-            assert all(map(int.__ge__, counts, deliveries)), f"{name} has missed deliveries"
+            assert all(map(int.__ge__, counts, deliveries, strict=False)), f"{name} has missed deliveries"
             for index in replica.storage.preloaded.values():
                 index.finish_replay()  # as at a promotion
                 assert index.recovered_bytes == sum(entry.size for entry in _entries(index)), f"{name} miscounts bytes"

@@ -103,7 +103,7 @@ class BadJobsWorkload:
             else:
                 async with self._pods.primary.client() as store:
                     await store.publish("jobs", body)
-        except (NackError, NotStoredError):
+        except NackError, NotStoredError:
             self.refusals += 1
             return False
         return True

@@ -184,6 +184,6 @@ class Administrator:
 async def _is_allowed(call: Awaitable[object]) -> bool:
     try:
         await call
-    except (PermissionDeniedError, UnauthenticatedError):
+    except PermissionDeniedError, UnauthenticatedError:
         return False
     return True

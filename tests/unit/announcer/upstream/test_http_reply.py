@@ -117,6 +117,6 @@ def test_arbitrary_bytes_yield_a_reply_or_an_http_error(fragments):
         for fragment in fragments:
             reader.feed(fragment)
         reader.end()
-    except (HttpError, TooLongError):
+    except HttpError, TooLongError:
         pass
     assert reader.received <= sum(map(len, fragments))

@@ -135,8 +135,6 @@ async def test_call_that_waits_for_a_reconnect_raises_when_the_publisher_closes(
         await sending
 
 
-@pytest.mark.slow  # CI runs the quick tier with Python 3.11, and skips nothing
-@pytest.mark.skipif(not hasattr(asyncio, "eager_task_factory"), reason="needs Python 3.12")
 async def test_calls_are_merged_when_tasks_start_eagerly(session):
     await session.open(merge=True)
     asyncio.get_running_loop().set_task_factory(asyncio.eager_task_factory)

@@ -36,7 +36,7 @@ class Server:
         self.current_call = lambda: OpenCall(method, Caller(names, secure=True, loopback=False), "peer")
         try:
             principal = self.callers.principal(None)
-        except (PermissionDeniedError, UnauthenticatedError):
+        except PermissionDeniedError, UnauthenticatedError:
             return "refused"
         return "unrestricted" if principal is UNRESTRICTED else principal.name
 

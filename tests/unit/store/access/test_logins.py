@@ -159,7 +159,7 @@ class Listener:
     async def admits(self, **login):
         try:
             await self.connect(**login)
-        except (ServiceError, ssl.SSLError):
+        except ServiceError, ssl.SSLError:
             return False
         return True
 

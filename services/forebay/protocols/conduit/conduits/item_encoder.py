@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.messages import Data, WriteData
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.sequence_space import SequenceSpace
     from forebay.protocols.conduit.wire.messages import BatchData, ConduitClose, Declare, Migrate, Pull, Query, Reply
 
-    Unnumbered: TypeAlias = BatchData | ConduitClose | Data | Declare | Migrate | Pull | Query | Reply | WriteData
+    type Unnumbered = BatchData | ConduitClose | Data | Declare | Migrate | Pull | Query | Reply | WriteData
     """The type of a message that has yet to be given its sequence number.
 
     The encoder assigns the number when it writes the message to a channel.

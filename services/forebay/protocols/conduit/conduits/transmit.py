@@ -15,7 +15,7 @@ from __future__ import annotations
 
 from collections import Counter
 from math import inf
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from forebay.protocols.conduit.conduits.ack_poller import AckPoller
 from forebay.protocols.conduit.conduits.datagram_size import DatagramSize
@@ -41,7 +41,6 @@ if TYPE_CHECKING:
     from forebay.protocols.congestion import CongestionController
 
 
-K = TypeVar("K", bound="Hashable")
 T = TypeVar("T")
 
 ENCODE_BATCH = 256
@@ -169,7 +168,7 @@ class ConduitMembers:
         return [peer for peer, acked in self._acked.items() if acked < number]
 
 
-class RecentKeys(Generic[K]):
+class RecentKeys[K: "Hashable"]:
     """A set of keys that each expire after `seconds`.
 
     A sender records in it what it has just sent, so that it does not send the same data again while the first copy may

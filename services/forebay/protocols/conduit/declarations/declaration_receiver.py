@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from math import inf
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.declarations.declared_qos import merge_qos, qos_conflict, read_declared_qos
 from forebay.protocols.conduit.declarations.events import (
@@ -58,7 +58,7 @@ DECLARING = (
     | BindingDeclaration
     | TokenDeclaration
 )
-Forget: TypeAlias = ForgetResource | ForgetPublisher | ForgetSubscriber | ForgetSelection | ForgetToken
+type Forget = ForgetResource | ForgetPublisher | ForgetSubscriber | ForgetSelection | ForgetToken
 _MODES = frozenset(SubscriptionMode)
 _CAUSES = {
     ResultStatus.NO_SPACE: "it has too many declarations; raise limits.declarations",

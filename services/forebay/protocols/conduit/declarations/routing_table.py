@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from math import inf
 from threading import RLock
-from typing import TYPE_CHECKING, Generic, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from forebay.protocols.conduit.conduits.discards import LOCAL
 from forebay.protocols.conduit.declarations.durable_patterns import DurablePatterns
@@ -39,10 +39,7 @@ class HasResourceId(Protocol):
         ...
 
 
-S = TypeVar("S", bound=HasResourceId)
-
-
-class MatchIndex(Generic[S]):
+class MatchIndex[S: HasResourceId]:
     """An index that finds subscriptions by resource ID or by URI.
 
     A subscription may name an ID whose URI is not known yet. It is added to the URI index once that ID is defined.

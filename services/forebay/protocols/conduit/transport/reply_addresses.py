@@ -7,15 +7,13 @@ from __future__ import annotations
 
 import socket
 import sys
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Hashable
 
-Ancillary: TypeAlias = list[tuple[int, int, bytes]]
+type Ancillary = list[tuple[int, int, bytes]]
 
-IP_PKTINFO = 8
-"""Linux's value of the socket option `IP_PKTINFO`, which `socket` defines only from Python 3.12."""
 ANCILLARY_BYTES = 64
 GENERATION_SIZE = 16384
 """Minimum number of peer addresses that the reply address cache remembers before it forgets any.
@@ -45,7 +43,7 @@ def request_destinations(sock: socket.socket) -> bool:
     if sock.family == socket.AF_INET6:
         sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
     else:
-        sock.setsockopt(socket.IPPROTO_IP, IP_PKTINFO, 1)
+        sock.setsockopt(socket.IPPROTO_IP, socket.IP_PKTINFO, 1)
     return True
 
 

@@ -193,7 +193,7 @@ class TcpStreams:
         self._open.clear()
         for transport in transports:
             transport.close()
-        # Not `Server.wait_closed`: it ignores outgoing streams, and from Python 3.12 waits without a limit.
+        # Not `Server.wait_closed`: it ignores outgoing streams, and waits without a limit.
         # See https://github.com/python/cpython/issues/104344.
         deadline = time.monotonic() + CLOSE_TIMEOUT
         while any(transport.get_write_buffer_size() for transport in transports) and time.monotonic() < deadline:  # noqa: ASYNC110

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, insort
 from itertools import chain
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.uri.pattern import compile_pattern
 from forebay.protocols.conduit.uri.syntax import is_pattern, literal_prefix, literal_suffix
@@ -12,14 +12,12 @@ from forebay.protocols.conduit.uri.syntax import is_pattern, literal_prefix, lit
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-V = TypeVar("V")
-
 
 _AFTER_ALL = "\x7f"
 """Sorts after every character that is valid in a URI."""
 
 
-class UriIndex(Generic[V]):
+class UriIndex[V]:
     """A multimap keyed by valid URIs and patterns.
 
     A lookup tests only the keys that share a segment, a trigram, a prefix or a suffix with the search term.

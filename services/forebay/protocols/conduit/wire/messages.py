@@ -15,7 +15,7 @@ CONDUIT_CLOSE, and has no REPLY message, so Forebay defines those itself.
 from __future__ import annotations
 
 from enum import IntEnum, IntFlag
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 VERSION = 1
 """Protocol version sent in OPEN."""
@@ -30,7 +30,7 @@ MAX_HELD_RANGES = 32
 MAX_DISCARDED_RANGES = 32
 """Maximum number of ranges of discarded samples in a DISCARD message."""
 
-Properties: TypeAlias = tuple[tuple[int, bytes], ...]
+type Properties = tuple[tuple[int, bytes], ...]
 """The optional fields of a message or declaration, as pairs of property ID and value.
 
 The protocol defines the even IDs, and vendors define the odd ones.
@@ -206,7 +206,7 @@ class ForgetToken(NamedTuple):
     token: int
 
 
-Declaration: TypeAlias = (
+type Declaration = (
     ResourceDeclaration
     | PublisherDeclaration
     | SubscriberDeclaration
@@ -633,14 +633,14 @@ class Fragment(NamedTuple):
         return self.chunk.number
 
 
-ExtensionMessage: TypeAlias = BatchData | Pull | Query | Reply | ConduitClose | Migrate | Fragment
+type ExtensionMessage = BatchData | Pull | Query | Reply | ConduitClose | Migrate | Fragment
 """The message types that have one sequence number and require a negotiated protocol extension."""
-SessionMessage: TypeAlias = Scout | Hello | Open | Accept | Close | KeepAlive | Ping | Pong
+type SessionMessage = Scout | Hello | Open | Accept | Close | KeepAlive | Ping | Pong
 """The message types that manage a session, and so have no channel."""
-NumberedMessage: TypeAlias = Data | WriteData | Declare | ExtensionMessage
+type NumberedMessage = Data | WriteData | Declare | ExtensionMessage
 """Messages with a sequence number. Each has `conduit`, `reliable`, `s` and `number`."""
-Acknowledgement: TypeAlias = AckNack | SelectiveAck | DiscardAck
-Message: TypeAlias = SessionMessage | Synch | Acknowledgement | NumberedMessage | FragmentRun
+type Acknowledgement = AckNack | SelectiveAck | DiscardAck
+type Message = SessionMessage | Synch | Acknowledgement | NumberedMessage | FragmentRun
 
 
 class Malformed(NamedTuple):

@@ -4,11 +4,9 @@ import asyncio
 from collections import deque
 from collections.abc import Callable, Sequence
 from struct import Struct
-from typing import Generic, TypeVar, cast
+from typing import cast
 
 from google.protobuf.message import DecodeError, Message
-
-M = TypeVar("M", bound=Message)
 
 STATUS = 1 << 31
 """The bit in a frame's size that marks the frame as the `google.rpc.Status` that ends a stream."""
@@ -69,7 +67,7 @@ class FrameSplitter:
         return frames
 
 
-class FrameConnection(asyncio.Protocol, Generic[M]):
+class FrameConnection[M: Message](asyncio.Protocol):
     """An asyncio protocol that sends and receives length-prefixed messages, with flow control.
 
     Once the stream is established, received messages are passed to the callback `accept`, and outgoing messages are
@@ -101,7 +99,7 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
         self._ended = self._lost = self._paused = self._blocked = self._woken = False
         self._abort_timer: asyncio.TimerHandle | None = None
 
-    def __aiter__(self) -> "FrameConnection[M]":
+    def __aiter__(self) -> FrameConnection[M]:
         return self
 
     async def __anext__(self) -> M:

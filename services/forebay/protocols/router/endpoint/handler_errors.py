@@ -1,12 +1,12 @@
 """Logs the exceptions from a Router thread's handler, and describes them to the senders of the failed messages."""
 
 from collections.abc import Callable
-from typing import Literal, TypeAlias
+from typing import Literal
 
 from forebay.protocols.router.message import Message
 from forebay.util.library_log import LibraryLogger
 
-OnError: TypeAlias = Literal["stop", "reject"]
+OnError = Literal["stop", "reject"]
 
 LOG_SECONDS = 10.0
 """Minimum seconds between two log entries about exceptions from one Router thread's handler.

@@ -4,7 +4,7 @@ That includes outgoing messages, acknowledgements, flow control signals and regi
 """
 
 from collections import Counter, deque
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.events import Failure
@@ -17,7 +17,6 @@ from forebay.protocols.router.skal import CONTROL_TTL, OUTCOME_UNKNOWN
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-T = TypeVar("T")
 
 MAX_ITEMS = 1000
 """The maximum number of items of each kind, such as acknowledgements, in one request to the router.
@@ -398,7 +397,7 @@ class RequestBuffer:
         self._tickets.clear()
 
 
-def _take_some(items: list[T]) -> list[T]:
+def _take_some[T](items: list[T]) -> list[T]:
     """Remove and return the first `MAX_ITEMS` entries of a list, the most that one request may carry."""
     taken = items[:MAX_ITEMS]
     del items[:MAX_ITEMS]

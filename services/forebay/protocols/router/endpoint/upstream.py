@@ -6,9 +6,8 @@ A to B to A, which might never finish, is stopped.
 """
 
 from contextvars import ContextVar
-from typing import TypeAlias
 
-Upstream: TypeAlias = frozenset[object]
+type Upstream = frozenset[object]
 NO_UPSTREAM: Upstream = frozenset()
 REMINDER = object()
 """A marker that lets an endpoint send itself one message during shutdown, such as from a flush timer.

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import accumulate
 from operator import sub
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 from zlib import crc32
 
 from forebay.store.access.scope import Scope
@@ -17,9 +17,6 @@ from forebay.store.mqtt.backlogs.message_log import Entry, MessageLog
 from forebay.store.mqtt.wire.messages import ClientKey
 from forebay.store.mqtt.wire.packets import Options
 from forebay.util.topic_filters import covers
-
-S = TypeVar("S")
-"""The type of a session."""
 
 MESSAGE_BYTES, FEED_BYTES = 32, 1200
 """Estimated bytes of memory for one message in a topic filter's message list (feed), and for the list itself."""
@@ -62,7 +59,7 @@ class Delivery(NamedTuple):
     retain: bool
     identifiers: tuple[int, ...]
 
-    def merge(self, other: "Delivery") -> "Delivery":
+    def merge(self, other: Delivery) -> Delivery:
         """Merge two deliveries of the same message, which matches two subscriptions of one session.
 
         The result has the higher QoS, and the subscription identifiers of both.
@@ -72,12 +69,12 @@ class Delivery(NamedTuple):
 
 
 @dataclass(slots=True, eq=False)
-class Reader(Generic[S]):
+class Reader[S]:
     """One subscription's read position in a feed, the shared list of stored messages that match its filter."""
 
     session: S
     options: Options
-    feed: "Feed[S]"
+    feed: Feed[S]
     index: int = 0
     """The index of the reader's next message in the list of messages that match its filter (the feed)."""
     missed: int = 0
@@ -87,7 +84,7 @@ class Reader(Generic[S]):
     that the client has missed.
     """
 
-    def __lt__(self, other: "Reader[S]") -> bool:
+    def __lt__(self, other: Reader[S]) -> bool:
         return self.options.identifier < other.options.identifier
 
     def delivery(self, entry: Entry, qos: int, retain: bool) -> Delivery:
@@ -119,7 +116,7 @@ class FeedKey(NamedTuple):
     """The subscriber whose own messages are left out (MQTT's No Local option), or None."""
 
 
-class Feed(Generic[S]):
+class Feed[S]:
     """The list of stored QoS 1 and 2 messages that match one topic filter, shared by its subscribers.
 
     Its messages have the indexes from `first` up to `end`. Each subscription has its own cursor (`Reader`) into the
@@ -199,7 +196,7 @@ class Feed(Generic[S]):
             if not emptied:
                 emptied.clear()
 
-    def restore(self, log: MessageLog, messages: "array[int]") -> None:
+    def restore(self, log: MessageLog, messages: array[int]) -> None:
         """Fill this empty list with the pending messages that recovery has found for its topic filter.
 
         The caller must already have added the references that keep these messages on disk. `messages` is a flat array
@@ -234,7 +231,7 @@ class Feed(Generic[S]):
         """Return each message from a log position on, as its position, size, and packed expiry, QoS and retain flag."""
         rows = self._rows
         at = (self._index_at(position) - self._base) * _WIDTH
-        sizes = map(sub, rows[at + _TOTAL :: _WIDTH], rows[at + _TOTAL - _WIDTH :: _WIDTH])
+        sizes = map(sub, rows[at + _TOTAL :: _WIDTH], rows[at + _TOTAL - _WIDTH :: _WIDTH], strict=False)
         return zip(rows[at::_WIDTH], sizes, rows[at + _DETAILS :: _WIDTH], strict=True)
 
     def close(self, log: MessageLog, reader: Reader[S]) -> None:
@@ -255,7 +252,7 @@ class Feed(Generic[S]):
         del self.idle[reader]
         self.online.pop(reader.session, None)
 
-    def _split(self, log: MessageLog, index: int) -> "Feed[S]":
+    def _split(self, log: MessageLog, index: int) -> Feed[S]:
         rest: Feed[S] = Feed(self.key)
         rest.first = index
         rest.end = self.end

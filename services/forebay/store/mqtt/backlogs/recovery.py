@@ -44,7 +44,7 @@ class _Target:
 
     Each value has the subscription's read cursor, and the first message log position that the session still needs.
     """
-    messages: "array[int]" = field(default_factory=lambda: array("Q"))
+    messages: array[int] = field(default_factory=lambda: array("Q"))
     """The messages recovered so far for this topic filter, as a flat array for `Feed.restore`.
 
     Each has three numbers: its log position, its size, and its packed expiry, QoS and retain flag.
@@ -287,7 +287,7 @@ class Recovery:
                 session.outbox.in_flight[packet_id] = None
 
 
-def _count_repeated(targets: Sequence[_Target], messages: "array[int]") -> None:
+def _count_repeated(targets: Sequence[_Target], messages: array[int]) -> None:
     """Correct the backlog totals of sessions that subscribe to several of the filters in `targets`.
 
     `messages` match all of these filters, but each session must count them only once.

@@ -39,7 +39,7 @@ class Page(NamedTuple):
     `topics` now has another position, that retained message has been replaced.
     """
 
-    positions: "array[int]"
+    positions: array[int]
     topics: list[RetainedTopic]
     remaining: int
     """The number of matching retained messages on this page and on all later pages.
@@ -51,7 +51,7 @@ class Page(NamedTuple):
 
 @dataclass(slots=True)
 class _List:
-    positions: "array[int]"
+    positions: array[int]
     topics: list[RetainedTopic]
     newest: int
     """The log position of the Store's newest retained message when this list of matches was made.

@@ -52,7 +52,7 @@ class MqttError(Exception):
         self.reason = reason or code.name
 
     @classmethod
-    def of(cls, error: "errors.ServiceError | MqttError") -> "MqttError":
+    def of(cls, error: errors.ServiceError | MqttError) -> MqttError:
         """Convert a broker error to an `MqttError` with the corresponding MQTT reason code."""
         if isinstance(error, MqttError):
             return error

@@ -1,13 +1,11 @@
 """Validates and matches topics and filters, and converts them to the Store's addresses. No I/O."""
 
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.fields import is_valid_text
 from forebay.util.topics import BRIDGE_STATES
 from forebay.util.topics import swap_separators as swap_separators
-
-T = TypeVar("T")
 
 MAX_BYTES, MAX_LEVELS = 255, 32
 """Maximum bytes and levels of a topic or filter. The size limit is that of an AMQP routing key."""
@@ -46,7 +44,7 @@ class Filter(NamedTuple):
     """The group name of a shared subscription; empty for an ordinary one."""
 
     @classmethod
-    def parse(cls, text: str) -> "Filter":
+    def parse(cls, text: str) -> Filter:
         """Parse and validate a filter, which may begin with `$share/GROUP/`. Raises `MqttError`."""
         group, pattern, valid = "", text, _within_limits(text)
         if text.startswith(SHARE):
@@ -64,7 +62,7 @@ class Filter(NamedTuple):
         return swap_separators(self.pattern).replace("+", "*")
 
 
-class TopicTree(Generic[T]):
+class TopicTree[T]:
     """Maps MQTT topic filters to values, for each virtual host.
 
     The filters are stored as a tree, so that those matching a topic can be found quickly.

@@ -64,7 +64,7 @@ class QueueMemory(NamedTuple):
     """
 
     @classmethod
-    def of(cls, queue: LiveQueue) -> "QueueMemory":
+    def of(cls, queue: LiveQueue) -> QueueMemory:
         """Measure a queue."""
         backing = queue.core.backing
         levels = get_levels(backing)

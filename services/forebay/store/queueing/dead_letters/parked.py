@@ -79,7 +79,7 @@ class LetterBatch(NamedTuple):
         """The sequence numbers of the batch's messages."""
         return range(self.span.first, self.span.first + self.span.count)
 
-    def select(self, seqs: Sequence[int]) -> list["LetterBatch"]:
+    def select(self, seqs: Sequence[int]) -> list[LetterBatch]:
         """Return batches that cover these ascending sequence numbers."""
         return [self._replace(span=Span(self.span.level, part.start, len(part))) for part in ranges(seqs)]
 
@@ -91,7 +91,7 @@ class _Record(NamedTuple):
     size_bytes: int
     first: int
 
-    def joined(self, later: "_Record") -> "_Record | None":
+    def joined(self, later: _Record) -> _Record | None:
         adjacent = (self.level, self.reason, self.first + self.messages) == (later.level, later.reason, later.first)
         both = self._replace(messages=self.messages + later.messages, size_bytes=self.size_bytes + later.size_bytes)
         return both if adjacent and both.messages <= BATCH_MESSAGES and both.size_bytes <= BATCH_BYTES else None
@@ -141,7 +141,7 @@ class ParkedLetters:
         for cause in self._causes.values():
             cause.defer()
 
-    def prepend(self, other: "ParkedLetters") -> None:
+    def prepend(self, other: ParkedLetters) -> None:
         """Move all dead letters from the list `other` to the front of this list, leaving `other` empty."""
         self._records[:0] = other._records
         self._causes |= other._causes
@@ -151,7 +151,7 @@ class ParkedLetters:
         other._causes.clear()
         other.count = other.size_bytes = 0
 
-    def take(self, count: int, max_bytes: float) -> "ParkedLetters":
+    def take(self, count: int, max_bytes: float) -> ParkedLetters:
         """Remove the first dead letters, and return them as a new list.
 
         Whole ranges of messages are taken until they reach `count` messages or `max_bytes`.

@@ -161,8 +161,8 @@ class StoredRejections:
             level.requeue(others)
 
 
-def _by_reason(run: Run, bounds: Mapping[Reason, int], now_ms: int) -> Iterator["tuple[Run, Reason | None]"]:
-    def reason_of(at: int) -> "Reason | None":
+def _by_reason(run: Run, bounds: Mapping[Reason, int], now_ms: int) -> Iterator[tuple[Run, Reason | None]]:
+    def reason_of(at: int) -> Reason | None:
         for reason, bound in bounds.items():
             if run.deliveries and run.deliveries[at] == COUNTS[reason] and run.first + at < bound:
                 return reason

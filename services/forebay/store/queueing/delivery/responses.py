@@ -36,7 +36,7 @@ def deliveries(
         elif run.contents is not None:
             heads = _heads(run, first, position(run.span), now_ms)
             part = [b""] * (3 * len(heads))
-            part[::3] = proto_wire.field_headers(DELIVERIES, map(add, map(len, heads), run.sizes))
+            part[::3] = proto_wire.field_headers(DELIVERIES, map(add, map(len, heads), run.sizes, strict=False))
             part[1::3] = heads
             part[2::3] = run.contents
             chunks += part

@@ -9,9 +9,7 @@ from bisect import bisect_left
 from hashlib import blake2b, shake_128
 from math import inf
 from struct import Struct
-from typing import Generic, TypeVar
 
-T = TypeVar("T")
 _POINTS = Struct(">32Q")
 """Binary layout that splits a hash into 32 integers, the places of one member on the consistent-hash ring."""
 _PROBES = Struct(">8Q")
@@ -31,7 +29,7 @@ def weight_of(key: str) -> int:
     return int(key) if key.isascii() and key.isdigit() and len(key) <= MAX_WEIGHT_DIGITS else 0
 
 
-class HashRings(Generic[T]):
+class HashRings[T]:
     """Assigns each value to one of several weighted members, using consistent hashing.
 
     Each member has points on a hash ring. A value goes to the member for which its distance to the next point, divided

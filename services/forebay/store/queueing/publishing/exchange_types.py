@@ -58,7 +58,7 @@ class _HeaderTest(NamedTuple):
     """
 
     @classmethod
-    def of(cls, binding: Binding) -> "_HeaderTest":
+    def of(cls, binding: Binding) -> _HeaderTest:
         arguments = json.loads(binding.arguments or "{}")
         mode = str(arguments.pop("x-match", "all"))
         wanted = {

@@ -82,7 +82,7 @@ class IncomingBatch:
             fields = self._number_runs()
         else:
             fields = [_taken_field(taken_ms) + _ANONYMOUS] * count
-        self.contents = [*map(add, contents, fields)]
+        self.contents = [*map(add, contents, fields, strict=False)]
         """Each message of the batch in serialized form, as the queues store it."""
         self.sizes = array("I", map(len, self.contents))
         self.size_bytes = sum(self.sizes)
@@ -180,7 +180,7 @@ class IncomingBatch:
         """
         return pb.Message.FromString(self.messages.contents[position])
 
-    def with_messages(self, messages: Messages) -> "IncomingBatch":
+    def with_messages(self, messages: Messages) -> IncomingBatch:
         """Return a copy of this batch that stores `messages`, which are edited versions of the original messages."""
         batch = copy(self)
         batch.messages = messages
@@ -200,7 +200,7 @@ class IncomingBatch:
                 return [True] * len(queues)
             if not embeds(0, queues[0]):
                 return [False] * len(queues)
-        return list(map(embeds, self.sizes, queues))
+        return list(map(embeds, self.sizes, queues, strict=False))
 
     def arrivals(
         self,
@@ -248,10 +248,10 @@ class IncomingBatch:
             arrivals.persistent = durable or always_persistent
         return arrivals
 
-    def _due_times(self, positions: Sequence[int]) -> "array[int]":
+    def _due_times(self, positions: Sequence[int]) -> array[int]:
         return array("Q", [self.taken_ms + self.messages.read[position].delay_ms for position in positions])
 
-    def _expiries(self, positions: Sequence[int], ttl_ms: int | None, overdue: Set[int]) -> "array[int]":
+    def _expiries(self, positions: Sequence[int], ttl_ms: int | None, overdue: Set[int]) -> array[int]:
         times = expiry.expiries(self.taken_ms, ttl_ms, self.ttls, positions)
         if overdue:
             times = [self.taken_ms if at in overdue else time for at, time in zip(positions, times, strict=True)]

@@ -75,12 +75,12 @@ class Messages:
         """
 
     @classmethod
-    def of(cls, messages: Sequence[pb.Message]) -> "Messages":
+    def of(cls, messages: Sequence[pb.Message]) -> Messages:
         """Create a batch from parsed messages."""
         return cls([message.SerializeToString() for message in messages], lambda: messages)
 
     @classmethod
-    def of_store(cls, messages: Sequence[pb.Message], targets: list[tuple[str, ...]]) -> "Messages":
+    def of_store(cls, messages: Sequence[pb.Message], targets: list[tuple[str, ...]]) -> Messages:
         """Create a batch that the Store itself publishes to these queues."""
         return cls.routed([message.SerializeToString() for message in messages], list(messages), targets, STORE)
 
@@ -91,7 +91,7 @@ class Messages:
         attributes: list[pb.Message],
         targets: list[tuple[str, ...]],
         publisher: PublisherRules,
-    ) -> "Messages":
+    ) -> Messages:
         """Create a batch from serialized messages and the names of each message's target queues.
 
         `attributes` has a parsed version of each message. It needs only the fields that queues use, such as the

@@ -65,7 +65,7 @@ class PendingConfirm:
         "size_bytes",
     )
 
-    def __init__(self, first: int, count: int, size_bytes: int, done: "Callable[[PendingConfirm], None]") -> None:
+    def __init__(self, first: int, count: int, size_bytes: int, done: Callable[[PendingConfirm], None]) -> None:
         self.first = first
         self.count = count
         self.size_bytes = size_bytes
@@ -136,7 +136,7 @@ class PendingConfirm:
             if code == CONFIRMED and position not in durable:
                 codes[position] = TRANSIENT
 
-    def adopt(self, start: int, batch: "PendingConfirm") -> None:
+    def adopt(self, start: int, batch: PendingConfirm) -> None:
         """Complete this request's confirm with the results from the larger batch that it was merged into.
 
         `batch` must be finished. The request's messages begin at index `start` in it.

@@ -2,9 +2,7 @@
 
 from collections.abc import Hashable, Iterable, Mapping
 from itertools import count
-from typing import Any, Generic, TypeVar
-
-T = TypeVar("T", bound=Hashable)
+from typing import Any
 
 
 class _Node:
@@ -21,7 +19,7 @@ class _Node:
         """
 
 
-class RoutingTable(Generic[T]):
+class RoutingTable[T: Hashable]:
     """Topic bindings. A pattern is dot-separated words; `*` matches one word and `#` zero or more."""
 
     def __init__(self) -> None:

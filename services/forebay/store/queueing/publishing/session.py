@@ -26,7 +26,7 @@ class HubPublisher:
         wake: Callable[[], None],
         publish: Callable[[IncomingBatch, PendingConfirm], None],
         read: Callable[[Messages], IncomingBatch],
-        closed: Callable[["HubPublisher"], None],
+        closed: Callable[[HubPublisher], None],
         pin: Callable[[int], None],
         minimum: MinimumReplicas,
     ) -> None:
