@@ -42,7 +42,7 @@ class Destination:
     run_tasks: TaskRunner = run_here
     file_bytes: int = 128 << 20
     """Target size of a data file, in bytes."""
-    spark: SparkSession | None = None
+    spark: "SparkSession | None" = None
     """The Spark session from which S3 endpoints and credentials are taken, or None without Spark."""
     driver_files: ArrowFiles | None = None
     """A file system to use instead of Arrow's own, or None.
@@ -52,7 +52,7 @@ class Destination:
     evaluators: EvaluatorCache = field(default_factory=EvaluatorCache)
 
     @classmethod
-    def open(cls, root: Location, spark: SparkSession | None) -> Self:
+    def open(cls, root: Location, spark: "SparkSession | None") -> Self:
         """Open the storage at `root`, and return the destination for writing an archive there.
 
         Without a Spark session, tasks run in this process. Raises `OptionError` or `StorageError`.

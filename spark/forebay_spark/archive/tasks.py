@@ -72,7 +72,7 @@ def run_here[T](tasks: Sequence[Callable[[], T]]) -> list[T]:
 class SparkRunner:
     """Runs tasks on the executors."""
 
-    spark: SparkSession
+    spark: "SparkSession"
 
     def __call__(self, tasks: Sequence[Callable[[], T]]) -> list[T]:
         """Run the tasks as one Spark job. Raises `SparkFailedError` or one of `INTERRUPTIONS`."""
@@ -82,7 +82,7 @@ class SparkRunner:
             return self.spark.sparkContext.parallelize(tasks, len(tasks)).map(operator.call).collect()
 
 
-def _run_as_frame[T](spark: SparkSession, tasks: Sequence[Callable[[], T]]) -> list[T]:
+def _run_as_frame[T](spark: "SparkSession", tasks: Sequence[Callable[[], T]]) -> list[T]:
     """Run tasks through Spark Connect, which has no RDDs."""
     from pyspark import cloudpickle
 
@@ -99,7 +99,7 @@ def _run_as_frame[T](spark: SparkSession, tasks: Sequence[Callable[[], T]]) -> l
 
 
 @contextmanager
-def task_errors(spark: SparkSession) -> Iterator[None]:
+def task_errors(spark: "SparkSession") -> Iterator[None]:
     """Convert the failure of a Spark job to `SparkFailedError` or one of `INTERRUPTIONS`."""
     try:
         yield
@@ -109,7 +109,7 @@ def task_errors(spark: SparkSession) -> Iterator[None]:
         raise (SparkCancelledError if is_cancellation(error) else SparkFailedError)(root_cause(error)) from error
 
 
-def has_stopped(spark: SparkSession) -> bool:
+def has_stopped(spark: "SparkSession") -> bool:
     """Return whether a Spark session was stopped, or its JVM has died."""
     if not has_jvm(spark):
         return bool(getattr(spark, "is_stopped", False))

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 FORMAT = "forebay.store"
 
 
-def start_session(builder: SparkSession.Builder | None = None) -> SparkSession:
+def start_session(builder: "SparkSession.Builder | None" = None) -> "SparkSession":
     """Get or create a Spark session, as `builder.getOrCreate()` does, and `register` the formats.
 
     If no other Java is installed, this uses the one that comes with `forebay[spark]`. Java is started without a fork,
@@ -44,7 +44,7 @@ def start_session(builder: SparkSession.Builder | None = None) -> SparkSession:
     return spark
 
 
-def register(spark: SparkSession) -> None:
+def register(spark: "SparkSession") -> None:
     """Make the formats `forebay.store` and `forebay.table` available in a session."""
     from forebay_spark.runtime.connect import count_cores
 

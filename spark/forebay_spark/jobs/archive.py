@@ -60,7 +60,7 @@ def check(options: argparse.Namespace) -> None:
             raise OptionError(f"invalid --event-time: {error}") from None
 
 
-def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
+def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
     """Archive the queues. Without a session, the tasks run in this process."""
     stop = threading.Event()
     with stop_on_sigterm(stop, spark) if options.interval else nullcontext(), status_reporter(options.status) as report:

@@ -50,7 +50,7 @@ def check(options: argparse.Namespace) -> None:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
 
 
-def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
+def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
     """Backfill the table. Without a session, the tasks run in this process."""
     return backfill(options, Destination.open(options.output, spark))
 

@@ -64,7 +64,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
+def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
     """Compact all backlogs of all given services. Raises `SpillError`, or `OSError` if the URL file cannot be read."""
     limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
     stats = CompactionStats()
@@ -99,7 +99,7 @@ def _stored_bytes(backlogs: Iterable[Backlog]) -> Counter[str]:
     return sizes
 
 
-def _compact(spark: SparkSession, sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
+def _compact(spark: "SparkSession", sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
     small = {owner: total for owner, total in sizes.items() if total <= task.task_bytes}
     large = sorted(sizes.keys() - small.keys())
     return _distribute(spark, "owners", small, partial(compact_owners, task)) + _compact_large(spark, large, task)
@@ -110,7 +110,7 @@ def _oldest(age: timedelta | None) -> int | None:
 
 
 def _distribute[T](
-    spark: SparkSession, unit: str, sizes: Mapping[T, int], compact: Callable[[list[T]], Iterable[CompactionStats]]
+    spark: "SparkSession", unit: str, sizes: Mapping[T, int], compact: Callable[[list[T]], Iterable[CompactionStats]]
 ) -> CompactionStats:
     """Compact backlogs in parallel Spark tasks, and return the combined statistics.
 
@@ -133,7 +133,7 @@ def _distribute[T](
         return sum(context.parallelize(groups, len(groups)).map(compact_group).collect(), CompactionStats())
 
 
-def _compact_large(spark: SparkSession, owners: Sequence[str], task: CompactionTask) -> CompactionStats:
+def _compact_large(spark: "SparkSession", owners: Sequence[str], task: CompactionTask) -> CompactionStats:
     stats = CompactionStats()
     if not owners:
         return stats

@@ -20,7 +20,7 @@ def check(options: argparse.Namespace) -> None:
     check_parquet_output(options.output)
 
 
-def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
+def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
     """Convert the archive. The session only supplies the settings for S3."""
     from forebay_spark.archive.conversion import convert_archive
 

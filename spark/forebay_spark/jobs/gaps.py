@@ -29,7 +29,7 @@ def needs_spark(options: argparse.Namespace) -> bool:
     return bool(options.conf or options.master) or not options.output.uri.startswith(("file:", "s3"))
 
 
-def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
+def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
     """List the archive's records of missing messages (gaps). With `--clear`, first mark them as acknowledged."""
     storage = open_storage(spark, options.output)
     listed = []
@@ -46,7 +46,7 @@ def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
 
 
 def _sources(
-    storage: Storage, root: Location, spark: SparkSession | None
+    storage: Storage, root: Location, spark: "SparkSession | None"
 ) -> Iterator[tuple[QueueLayout, str, Progress]]:
     """Yield (file layout, Store name, progress record) for each queue of each Store in an archive."""
     if is_table(storage, root):

@@ -68,7 +68,7 @@ class _Sample(NamedTuple):
     version: int = 0
 
 
-def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
+def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
     """Convert a sample of messages to table rows as the archive job would, and return them for display."""
     given = body_schema(options)
     sample = _sample_table(options, spark) if options.input else _sample_queue(options)
@@ -101,7 +101,7 @@ def _columns(schema: BodySchema, bodies: pa.Array) -> tuple[Column, ...]:
     return columns
 
 
-def _sample_table(options: argparse.Namespace, spark: SparkSession | None) -> _Sample:
+def _sample_table(options: argparse.Namespace, spark: "SparkSession | None") -> _Sample:
     root = options.input
     if not is_table(open_storage(spark, root), root):
         raise OptionError(f"{root} is not a Delta table: check --input, or run convert-archive first")

@@ -26,7 +26,7 @@ Entries that are currently being sent are not included, because the job skips th
 """
 
 
-def reducible_bytes(views: Sequence[PodView], limits: SpillLimits | None, *, has_new_entries: bool = True) -> int:
+def reducible_bytes(views: Sequence["PodView"], limits: SpillLimits | None, *, has_new_entries: bool = True) -> int:
     """Return the size in bytes of the largest backlog in a Spill that a Compaction could shrink.
 
     Durable subscriptions do not count. `views` are the statuses of the pods that use the Spill.
@@ -34,7 +34,7 @@ def reducible_bytes(views: Sequence[PodView], limits: SpillLimits | None, *, has
     return max((size for view in views for size in _sizes(view, limits, has_new_entries)), default=0)
 
 
-def _sizes(view: PodView, limits: SpillLimits | None, has_new_entries: bool) -> Iterator[int]:
+def _sizes(view: "PodView", limits: SpillLimits | None, has_new_entries: bool) -> Iterator[int]:
     if has_new_entries:
         yield view.packable_bytes
     if limits:

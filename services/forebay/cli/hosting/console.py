@@ -35,7 +35,9 @@ class LocalSource:
 
     interval = 2.0
 
-    def __init__(self, group: ServiceGroup, hosting: HostOptions, *runners: LocalArchives | LocalCompactions) -> None:
+    def __init__(
+        self, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
+    ) -> None:
         self.title = f"forebay up · {hosting.data}"
         self._group = group
         self._hosting = hosting
@@ -93,7 +95,7 @@ def _specs_of(service: Ref, manifests: Sequence[dict[str, Any]]) -> Iterator[tup
 
 @asynccontextmanager
 async def open_console(
-    address: Address | None, group: ServiceGroup, hosting: HostOptions, *runners: LocalArchives | LocalCompactions
+    address: Address | None, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
 ) -> AsyncIterator[str]:
     """Run the web console for the duration of the `async with` block, and yield its URL.
 

@@ -99,7 +99,7 @@ class OverflowQueue:
     retransmitted, so they are still accepted while the output queue is spilling and is within its memory limit.
     """
 
-    def __init__(self, outlet: Outlet, spool: Spool, wake: Callable[[], None]) -> None:
+    def __init__(self, outlet: Outlet, spool: Spool, wake: "Callable[[], None]") -> None:
         """Create an empty queue for `outlet`. `wake` is called when `transfer` has work to do."""
         self.outlet = outlet
         self.usable = True

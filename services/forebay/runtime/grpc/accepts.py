@@ -15,7 +15,7 @@ from typing import Any, cast
 import grpc
 import structlog
 
-SUPPORTED_RELEASES = ("1.85", "1.86")
+SUPPORTED_RELEASES = ("1.86",)
 """The grpcio releases with which this module has been tested, because it uses grpcio's private APIs.
 
 The dependency in pyproject.toml allows only these releases.

@@ -54,7 +54,7 @@ def is_unlisted_client(principal: str, namespace: str, clients: Collection[str])
     return domain == namespace + CLIENT_DOMAIN and client != KUBECTL and client not in clients
 
 
-def allows(rule: AccessRule, caller: Caller, method: str) -> bool:
+def allows(rule: "AccessRule", caller: Caller, method: str) -> bool:
     """Return whether an access rule lets the caller call `method`, given as `package.Service/Method`.
 
     Shorthands in the rule must already be expanded.
@@ -62,7 +62,7 @@ def allows(rule: AccessRule, caller: Caller, method: str) -> bool:
     return applies_to(rule, caller) and bool(granted(rule.methods, method))
 
 
-def applies_to(rule: AccessRule, caller: Caller) -> bool:
+def applies_to(rule: "AccessRule", caller: Caller) -> bool:
     """Return whether a rule's principal matches the caller."""
     return any(fnmatchcase(name, rule.principal) for name in caller.names or ("",))
 
@@ -80,7 +80,7 @@ class Authorizer:
     """
 
     def __init__(
-        self, rules: Callable[[], Sequence[AccessRule]], operator: str = "", watched: Collection[str] = ()
+        self, rules: Callable[[], Sequence["AccessRule"]], operator: str = "", watched: Collection[str] = ()
     ) -> None:
         """Create an authorizer. `rules` returns the access rules, and is called whenever they are needed.
 

@@ -19,7 +19,7 @@ class PeerCertificate(NamedTuple):
 
     expires: float
     """Expiry of the client's own certificate, in Unix time."""
-    chain: tuple[Certificate, ...]
+    chain: tuple["Certificate", ...]
 
 
 @lru_cache(CACHED)
@@ -75,11 +75,11 @@ class CertificateChecker:
             problem = "the CA of the client certificate is no longer trusted: reconnect with a new certificate"
             raise UnavailableError(problem, reason="CERTIFICATE_UNTRUSTED", retry_after=1.0)
 
-    def _is_distrusted(self, chain: tuple[Certificate, ...]) -> bool:
+    def _is_distrusted(self, chain: tuple["Certificate", ...]) -> bool:
         return _issued_by_any(chain, self._removed) and not _issued_by_any(chain, self._trusted)
 
 
-def _issued_by_any(chain: tuple[Certificate, ...], authorities: set[Certificate]) -> bool:
+def _issued_by_any(chain: tuple["Certificate", ...], authorities: set["Certificate"]) -> bool:
     """Return whether a CA signed the client's certificate, directly or through the rest of the chain."""
     for certificate, issuer in zip(chain, (*chain[1:], None), strict=True):
         if any(_issued_by(certificate, authority) for authority in authorities):
@@ -89,7 +89,7 @@ def _issued_by_any(chain: tuple[Certificate, ...], authorities: set[Certificate]
     return False
 
 
-def _issued_by(certificate: Certificate, issuer: Certificate) -> bool:
+def _issued_by(certificate: "Certificate", issuer: "Certificate") -> bool:
     from cryptography.exceptions import InvalidSignature
 
     try:
@@ -106,7 +106,7 @@ def der_certificates(pem: bytes) -> frozenset[bytes]:
     return frozenset(cert.public_bytes(Encoding.DER) for cert in _load(pem))
 
 
-def _load(pem: bytes) -> list[Certificate]:
+def _load(pem: bytes) -> list["Certificate"]:
     from cryptography import x509
 
     return x509.load_pem_x509_certificates(pem)

@@ -93,7 +93,7 @@ class StagingWriter:
         stream = self._keys.temporary(self._run, len(self.outputs))
         self.outputs.append(Output(self._kind, stream, 0, 0, b"", self._reason))
 
-    def send(self, script: Script, args: Sequence[Argument], added: Output, field: bytes = FIELD) -> None:
+    def send(self, script: "Script", args: Sequence["Argument"], added: Output, field: bytes = FIELD) -> None:
         """Append a batch of entries to the current temporary Redis stream, without waiting for the reply.
 
         `added` gives the counts and sizes that the stream will have after this append.

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 class TcpConnection(Connection):
     """An unencrypted connection."""
 
-    _socket: socket.socket
+    _socket: "socket.socket"
     _peer: tuple[str, int] | None = None
 
     async def connect(self) -> None:

@@ -192,7 +192,7 @@ class LimitEnforcer:
         context.metadata.removed(oldest.kind, len(chosen), size, gone=bool(gone))
         return [entry.data for entry in chosen]
 
-    async def _run(self, script: scripts.Script, oldest: OldestEntry, arguments: list[Argument]) -> Reply:
+    async def _run(self, script: scripts.Script, oldest: OldestEntry, arguments: list["Argument"]) -> Reply:
         """Run a Lua script on the Redis stream that contains `oldest`, and return the script's reply.
 
         If the script finds the cached metadata outdated, reload the metadata and return None.

@@ -20,7 +20,7 @@ def delete_rows(
     table: str | Location,
     condition: str,
     *,
-    spark: SparkSession | None = None,
+    spark: "SparkSession | None" = None,
     dry_run: bool = False,
     force: bool = False,
 ) -> int:

@@ -224,7 +224,7 @@ class Balancer:
         outboxes = (member.outbox for member in self._members.values())
         return incarnation == self.incarnation or any(outbox.incarnation == incarnation for outbox in outboxes)
 
-    def has_member_except(self, is_excepted: Callable[[str], bool]) -> bool:
+    def has_member_except(self, is_excepted: "Callable[[str], bool]") -> bool:
         """Return whether the group has an active member, ignoring some members.
 
         A member is ignored if `is_excepted` returns True for its address.

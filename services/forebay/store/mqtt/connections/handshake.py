@@ -57,7 +57,7 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
     return ClientKey(host or default_host(broker.mqtt_state, user), user.name, user.device, client_id)
 
 
-def _name_as_client_id(stated: str, user: Principal, *, has_certificate: bool) -> str:
+def _name_as_client_id(stated: str, user: "Principal", *, has_certificate: bool) -> str:
     name = (user.device or user.name) if has_certificate else stated
     if not 0 < len(name.encode()) <= MAX_CLIENT_ID_BYTES:
         problem = f"this port uses the user name as the client ID: state one of 1 to {MAX_CLIENT_ID_BYTES} bytes"

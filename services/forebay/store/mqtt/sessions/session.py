@@ -30,7 +30,7 @@ class TopicSubscription(NamedTuple):
 
     The tuple is empty for a shared subscription.
     """
-    readers: tuple[Reader[ClientSession], ...] = ()
+    readers: tuple["Reader[ClientSession]", ...] = ()
     """The subscription's read cursors: one for each part of the filter that the client may still read."""
 
     @property
