@@ -1,19 +1,21 @@
-"""Test torrents, and libtorrent sessions that seed and download them on loopback."""
+"""Test torrents, and libtorrent processes that seed and download them on loopback."""
 
 import random
+import subprocess
 from contextlib import contextmanager
 from dataclasses import dataclass
+from hashlib import sha1
 from pathlib import Path
 
+from forebay.announcer.wire.bencode import encode
 from support.common.ports import free_port
 from support.common.prerequisites import missing
-
-try:
-    import libtorrent
-except ModuleNotFoundError:
-    libtorrent = None
+from support.common.processes import Running
 
 SIZE = 300_000
+PIECE = 16_384
+DEBIAN_PYTHON = "/usr/bin/python3"
+PEER = Path(__file__).parents[1] / "peers/scripts/libtorrent_peer.py"
 
 
 @dataclass(frozen=True)
@@ -26,61 +28,32 @@ class Torrent:
     """The .torrent file."""
     info_hash: bytes
 
-    @property
-    def info(self):
-        return libtorrent.torrent_info(str(self.path))
-
 
 def make_torrent(directory: Path, name: str, tracker: str) -> Torrent:
     """Create a file of random bytes and its torrent."""
-    if libtorrent is None:
-        missing("needs libtorrent, which has wheels only up to Python 3.13")
+    content = random.Random(name).randbytes(SIZE)
     file = directory / name
-    file.write_bytes(random.Random(name).randbytes(SIZE))
-    files = libtorrent.list_files(str(file))
-    creator = libtorrent.create_torrent(files, 16_384, libtorrent.create_torrent.v1_only)
-    creator.add_tracker(tracker)
-    libtorrent.set_piece_hashes(creator, str(directory))
+    file.write_bytes(content)
+    pieces = b"".join(_hash(content[start : start + PIECE]) for start in range(0, SIZE, PIECE))
+    info = {b"length": SIZE, b"name": name.encode(), b"piece length": PIECE, b"pieces": pieces}
     path = directory / f"{name}.torrent"
-    path.write_bytes(libtorrent.bencode(creator.generate()))
-    return Torrent(file, path, libtorrent.torrent_info(str(path)).info_hash().to_bytes())
+    path.write_bytes(encode({b"announce": tracker.encode(), b"info": info}))
+    return Torrent(file, path, _hash(encode(info)))
+
+
+def _hash(data: bytes) -> bytes:
+    return sha1(data, usedforsecurity=False).digest()
 
 
 @contextmanager
-def session():
-    """Run a loopback-only libtorrent session that discovers peers only through trackers."""
-    port = free_port()
-    client = libtorrent.session(
-        {
-            "listen_interfaces": f"127.0.0.1:{port}",
-            "enable_dht": False,
-            "enable_lsd": False,
-            "enable_upnp": False,
-            "enable_natpmp": False,
-            "allow_multiple_connections_per_ip": True,
-            "min_announce_interval": 1,
-            # libtorrent reuses connection IDs across trackers with the same address, and then stalls.
-            "udp_tracker_token_expiry": 1,
-            "tracker_completion_timeout": 6,
-            "tracker_receive_timeout": 3,
-            "alert_mask": 0,
-        }
-    )
-    client.port = port
+def libtorrent(torrent: Torrent, directory: Path, *trackers: str):
+    """Seed or download a torrent in a directory. `trackers` override the torrent's own."""
+    if subprocess.run(["env", DEBIAN_PYTHON, "-c", "import libtorrent"], capture_output=True, check=False).returncode:
+        missing("needs libtorrent: apt-get install --no-install-recommends python3-libtorrent")
+    running = Running([DEBIAN_PYTHON, PEER, torrent.path, directory, free_port(), *trackers], Path(f"{directory}.log"))
     try:
-        yield client
+        yield
     finally:
-        client.pause()
-
-
-def add(session, torrent: Torrent, directory: Path, tracker: str = ""):
-    """Seed or download a torrent in a directory. `tracker` overrides the torrent's tracker."""
-    params = libtorrent.add_torrent_params()
-    params.ti = torrent.info
-    params.save_path = str(directory)
-    if tracker:
-        params.trackers = [tracker]
-    handle = session.add_torrent(params)
-    if tracker:
-        handle.replace_trackers([libtorrent.announce_entry(tracker)])
-    return handle
+        has_lasted = running.running
+        running.kill()
+        assert has_lasted, running.tail()

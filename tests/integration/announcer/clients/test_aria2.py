@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from support.announcer.torrents import add, session
+from support.announcer.torrents import libtorrent
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.prerequisites import missing
@@ -18,8 +18,7 @@ async def test_aria2_downloads_from_a_seeder_found_through_the_announcer(server,
     if shutil.which("aria2c") is None:
         missing("needs aria2: apt-get install --no-install-recommends aria2")
     seeded, download_dir = torrent(server.url(scheme)), tmp_path / "fetched"
-    with session() as seeder:
-        add(seeder, seeded, seeded.file.parent)
+    with libtorrent(seeded, seeded.file.parent):
         running = Running(command(seeded, download_dir), tmp_path / "log")
         try:
             await eventually(lambda: not running.running, within=120)

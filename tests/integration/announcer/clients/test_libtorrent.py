@@ -5,11 +5,13 @@ from types import SimpleNamespace
 import pytest
 
 from support.announcer.announce_requests import get
-from support.announcer.torrents import add, session
+from support.announcer.torrents import libtorrent
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.peers import opentracker
 from support.peers.opentracker import run_opentracker
+
+pytestmark = pytest.mark.external
 
 
 def is_downloaded(directory, torrent):
@@ -22,12 +24,11 @@ def is_downloaded(directory, torrent):
 async def test_libtorrent_sessions_find_each_other_and_transfer_a_file(server, torrent, tmp_path, scheme):
     seeded = torrent(server.url(scheme))
     download_dir = tmp_path / "fetched"
-    with session() as seeder, session() as leecher:
-        add(seeder, seeded, seeded.file.parent)
+    with libtorrent(seeded, seeded.file.parent):
         await eventually(lambda: has_seeders(server, seeded, 1), within=120)
-        add(leecher, seeded, download_dir)
-        await eventually(lambda: is_downloaded(download_dir, seeded), within=120)
-        await eventually(lambda: has_seeders(server, seeded, 2), within=120)
+        with libtorrent(seeded, download_dir):
+            await eventually(lambda: is_downloaded(download_dir, seeded), within=120)
+            await eventually(lambda: has_seeders(server, seeded, 2), within=120)
 
 
 async def has_seeders(server, torrent, number):
@@ -37,7 +38,6 @@ async def has_seeders(server, torrent, number):
 
 
 @pytest.mark.parametrize("scheme", ["http", "udp"])
-@pytest.mark.external
 async def test_libtorrent_finds_a_seeder_known_only_to_an_upstream_tracker(server, torrent, tmp_path, scheme):
     if reason := opentracker.lacking():
         missing(reason)
@@ -49,11 +49,10 @@ async def test_libtorrent_finds_a_seeder_known_only_to_an_upstream_tracker(serve
         # With the usual interval, only the first response can bring the seeder in time.
         server.spec["announces"] = {"upstreamWait": "10s"}
         await server.apply()
-        with session() as seeder, session() as leecher:
-            add(seeder, seeded, seeded.file.parent, tracker=upstream)
+        with libtorrent(seeded, seeded.file.parent, upstream):
             await eventually(lambda: is_seeded(port, seeded), within=120)
-            add(leecher, seeded, download_dir)
-            await eventually(lambda: is_downloaded(download_dir, seeded), within=50)
+            with libtorrent(seeded, download_dir):
+                await eventually(lambda: is_downloaded(download_dir, seeded), within=50)
     async with server.client() as client:
         (forwarder,) = await client.forwarders()
     assert forwarder.answers

@@ -4,9 +4,10 @@ set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
 mapfile -t packages < cluster/packages.txt
-packages+=(aria2 ca-certificates curl git make openjdk-17-jre-headless opentracker prometheus python3-venv)
+packages+=(aria2 ca-certificates curl git make opentracker prometheus python3-libtorrent)
 packages+=(chromium docker-registry lua5.1 mosquitto mosquitto-clients transmission-cli transmission-daemon wrk)
 packages+=(haproxy nginx)
+packages+=(openjdk-17-jre-headless) # for the oldest supported Spark
 command -v npm >/dev/null || packages+=(nodejs npm)
 
 support/peers/scripts/install-inn.sh
