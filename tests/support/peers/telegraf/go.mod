@@ -1,6 +1,6 @@
 module telegraf-input
 
-go 1.25.5
+go 1.27.0
 
 require github.com/influxdata/telegraf v1.37.2
 
