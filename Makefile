@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 SHELL := /bin/bash
-# The Spark jobs need a pandas that has no wheels for later versions.
-PYTHON ?= python$(file < .python-version)
+# That of .python-version, if it is installed: the Spark jobs need a pandas that has no wheels for later versions.
+PYTHON ?= $(or $(shell command -v python$(file < .python-version)),python3)
 VENV  := .venv
 BIN   := $(VENV)/bin
 SCALE ?= 1
@@ -46,7 +46,8 @@ $(VENV)/.created:
 	@touch $@
 
 # With --inexact, no target removes the packages of another.
-SYNC = DIST_EXTRA_CONFIG="$(abspath $(VENV))/setuptools.cfg" UV_PROJECT_ENVIRONMENT=$(VENV) $(BIN)/uv sync --frozen --inexact
+SYNC = DIST_EXTRA_CONFIG="$(abspath $(VENV))/setuptools.cfg" UV_PROJECT_ENVIRONMENT=$(VENV) $(BIN)/uv sync --frozen --inexact \
+	--python $(BIN)/python
 $(VENV)/.ready: PACKAGES := --extra dev
 $(VENV)/.ready-demo: PACKAGES := --group demo
 $(VENV)/.ready-commands: PACKAGES :=

@@ -5,6 +5,7 @@ The other tests run on the newest version. PYSPARK_VERSION selects another one h
 
 import json
 import os
+from pathlib import Path
 
 import pytest
 
@@ -39,6 +40,7 @@ def test_an_existing_pyspark_is_kept_and_works_with_light_executors(installed, t
     server.queue("clicks")
     with blocking_store(server) as store:
         store.publish("clicks", [b"one", b"two"])
+        shell.environment["JAVA_HOME"] = str(next(Path("/usr/lib/jvm").glob("java-17-openjdk-*")))
         shell.environment["PYSPARK_PYTHON"] = str(python)
         shell(f"python {PROGRAM} {server.address} $PWD 2>&1", timeout=LONG_TIMEOUT)
     seen = json.loads((tmp_path / "seen.json").read_text())

@@ -56,14 +56,14 @@ def has_wheel(package, tags):
     return any(parse_tag("-".join(name.split("-")[-3:])) & tags for name in names)
 
 
-@pytest.mark.slow_except("11-Linux-aarch64")
+@pytest.mark.slow_except("14-Linux-aarch64")
 @pytest.mark.parametrize(("system", "machine"), PLATFORMS)
 @pytest.mark.parametrize("minor", MINORS)
 def test_only_the_documented_packages_are_built_from_source(minor, system, machine):
     documented = {
         "pyspark": True,  # It needs no compiler.
         "cryptography": (system, machine) == ("Darwin", "x86_64"),
-        "gevent": (system, minor) == ("Darwin", 11),
+        "pandas": minor == 15,
     }
     packages = installed([{"name": "forebay", "extra": ["dev"]}], minor, system, machine)
     tags = usable_tags(minor, system, machine)

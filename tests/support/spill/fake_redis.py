@@ -320,7 +320,7 @@ def installed(servers: list[FakeServer]) -> Iterator[None]:
 class _FakeStream:
     """The socket and the `StreamWriter` of an asynchronous client."""
 
-    transport = Mock(get_extra_info=lambda _: None)
+    transport = Mock(get_extra_info=lambda _: None, is_closing=lambda: False)
 
     def __init__(self, server: FakeServer) -> None:
         server.accept(self)
