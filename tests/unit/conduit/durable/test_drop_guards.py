@@ -94,6 +94,18 @@ async def test_full_buffer_drops_samples_only_during_an_outage(node, monkeypatch
         assert (await deliver(subscription), subscription.log.state.dropped) == (taken, dropped)
 
 
+async def test_samples_that_arrive_while_a_subscription_loads_are_acknowledged_when_stored(node):
+    is_loaded = asyncio.Event()
+    node.table.load = is_loaded.wait
+    async with node.subscription(SubscriptionState(overflow=Overflow.DROP_OLDEST)) as subscription:
+        assert await deliver(subscription) == len(SAMPLES)
+        (hold,) = node.runtime.core.reception.holds.take.call_args.args
+        node.runtime.core.release.assert_not_called()
+        is_loaded.set()
+        await settle()
+        assert (await stored(subscription), node.runtime.core.release.call_args.args[0]) == (SAMPLES, hold)
+
+
 @pytest.mark.parametrize("overflow", list(Overflow))
 async def test_samples_of_a_failed_write_are_acknowledged_only_with_drop_oldest(node, overflow):
     async with node.subscription(SubscriptionState(overflow=overflow)) as subscription:
