@@ -95,7 +95,7 @@ async def _keep_archive(world, machine, node):
         await _create_archive(handler, machine, "archive")
         world.ledger.deleting_nodes.discard(machine)
         await world.until(lambda: FaultKind.DELETED in faults)
-        world.ledger.deleting_nodes.add(machine)
+        world.ledger.begin_deletion(machine)
         await _retry(handler.delete, pb.DeleteSubscriptionRequest(name="archive"))
         await world.until(lambda: FaultKind.DELETED not in faults)
 

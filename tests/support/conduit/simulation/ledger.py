@@ -62,6 +62,7 @@ class Ledger:
         self._arrivals = []
         """For each copy since the last call of `has_progressed`, when its call began."""
         self._stored = set()
+        self._taken = defaultdict(set)
         self._buffered = defaultdict(set)
 
     def begin(self, publisher, sender, has_clear_links):
@@ -81,8 +82,7 @@ class Ledger:
                 call.end()
 
     def record_taken(self, subscription, samples, machine):
-        if machine in self.deleting_nodes:
-            self._stored.update(samples)
+        (self._stored if machine in self.deleting_nodes else self._taken[machine]).update(samples)
         for sample in samples:
             if call := self._calls_by_sample.get(sample):
                 self._copies[sample][subscription] += 1
@@ -93,6 +93,11 @@ class Ledger:
                 self._check_debts(subscription, call, machine)
             else:  # Other samples delay the calls too, and are only published until the last fault ends.
                 self._arrivals.append(0)
+
+    def begin_deletion(self, node):
+        """Count the samples that have reached a node as deleted with its durable subscription."""
+        self.deleting_nodes.add(node)
+        self._stored.update(self._taken.pop(node, ()))
 
     def record_stored(self, subscription, samples, machine):
         self.record_taken(subscription, samples, machine)
