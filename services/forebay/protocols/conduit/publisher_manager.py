@@ -430,18 +430,22 @@ class PublisherManager:
 
     def _dispatch(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> Write:
         settings = publisher.settings
-        if settings.reliable and not self.loopback.has_room(publisher):
+        fan_out, targets = self._fan_out(publisher), self._declarations.own.targets(settings.rid)
+        would_overtake = publisher.spilling and targets.own and not fan_out
+        if settings.reliable and (would_overtake or not self.loopback.has_room(publisher)):
             write = Write(samples)
             publisher.congested(write, samples, settings.conduit, partial(self._spill, publisher.number))
             if write.spilled:
                 self.keep_for_pulls(publisher, samples, now)
             return write
-        fan_out, targets = self._fan_out(publisher), self._declarations.own.targets(settings.rid)
         if fan_out is None or targets.buffered:
             self.check_size(publisher, samples)
             self._declarations.keep(targets, settings.rid, samples, now)
         if fan_out:
             return self._publish(publisher, fan_out, samples, now)
+        if samples and publisher.aside:
+            # These samples shift the positions that the spilled ones were promised, so `deliver` must repeat those.
+            publisher.unmatched.add(publisher.position, publisher.position + len(samples) + publisher.aside)
         self._accepted(publisher, samples, None)
         write = Write.completed(samples)
         write.unmatched = 0 if targets.matched else len(samples)

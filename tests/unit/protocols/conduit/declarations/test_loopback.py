@@ -159,6 +159,19 @@ def test_congestion_policy_applies_to_slow_local_subscribers(net, local, congest
     assert received == [*samples, *([b"more"] if delivered else [])]
 
 
+def test_no_sample_overtakes_those_that_are_spilled_for_a_local_subscriber(net, local):
+    allowed = [0]
+    refusing(local, "/a", allowed)
+    publisher = local.publish("/a", congestion=Congestion.SPILL)
+    net.run(0.1)
+    local.write(publisher, *numbered(MAX_SAMPLES))
+    local.write(publisher, b"first")
+    allowed[0] = MAX_SAMPLES
+    net.run(1.0)
+    local.write(publisher, b"second")
+    assert local.sim.listener.spilled[publisher] == [b"first", b"second"]
+
+
 def test_local_subscriber_handler_can_write_samples(net, local):
     received = []
 

@@ -177,6 +177,24 @@ def test_spilled_samples_are_sent_in_order_before_later_ones():
     net.run_until(lambda: sink.received[RID] == [*samples, b"last"])
 
 
+def test_spilled_sample_is_not_confirmed_by_another_that_has_taken_its_position():
+    net = SimNet()
+    source, sink = net.start("source", conduit=SMALL), net.start("sink", conduit=SMALL)
+    subscription = sink.subscribe(RID)
+    net.run_until(lambda: source.node.declarations.subscribers(RID))
+    publisher = source.publish(RID, Congestion.SPILL)
+    source.write(publisher, *numbered(10), b"first")
+    second = source.write(publisher, b"second")
+    sink.node.unsubscribe(subscription, net.now)
+    net.run(1.0)
+    source.write(publisher, b"unmatched")
+    subscribed(net, source, sink, RID)
+    assert source.node.unspill(publisher, [b"first"], net.now) == 1
+    net.run(1.0)
+    assert sink.received[RID][-1] == b"first"
+    assert source.node.outcome(publisher, second.position, skip_suspended=False).taken == 0
+
+
 def test_capacity_for_spilled_samples_is_signaled_once():
     net = SimNet()
     source, _ = pair(net)
