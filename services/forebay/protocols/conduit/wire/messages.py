@@ -639,7 +639,7 @@ type SessionMessage = Scout | Hello | Open | Accept | Close | KeepAlive | Ping |
 """The message types that manage a session, and so have no channel."""
 type NumberedMessage = Data | WriteData | Declare | ExtensionMessage
 """Messages with a sequence number. Each has `conduit`, `reliable`, `s` and `number`."""
-type Acknowledgement = AckNack | SelectiveAck | DiscardAck
+Acknowledgement = AckNack | SelectiveAck | DiscardAck
 type Message = SessionMessage | Synch | Acknowledgement | NumberedMessage | FragmentRun
 
 
