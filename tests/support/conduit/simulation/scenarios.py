@@ -352,6 +352,7 @@ SCENARIOS = (
         subscriber_counts=(2,),
         queue_samples=(4, 16),
         window_samples=(SMALL_WINDOW,),
+        deadlines=(0,),
         sample_bytes=((0, 0, 3000), (0, 6000)),
         resume_periods=(6,),
         has_multicast=(False, True),
