@@ -37,8 +37,12 @@ class LossDetector[Key: Hashable]:
     A retransmission has the key of the original. Several detectors may share the controller of one peer.
     """
 
-    def __init__(self, path: CongestionController) -> None:
+    def __init__(self, path: CongestionController, *, is_cumulative: bool = False) -> None:
+        """`is_cumulative` means that a datagram is acknowledged only after all earlier ones."""
         self.path = path
+        self._is_cumulative = is_cumulative
+        self._held_up = 0
+        """The serial number up to which acknowledgements may have waited for a retransmission, and show no RTT."""
         self._flight: OrderedDict[Key, Transmission] = OrderedDict()
         """The transmissions that are neither acknowledged nor declared lost, by key, in the order of sending."""
         self._lost: dict[Key, None] = {}
@@ -93,6 +97,8 @@ class LossDetector[Key: Hashable]:
         elif not (self._flight or self._lost):
             self._progress_at = now
         self._flight[key] = self.path.sent(size, now)
+        if self._is_cumulative and key in self._repeated:
+            self._held_up = self._flight[key].serial
         self._timer_from = now
 
     def acknowledged(self, keys: Iterable[Key], now: float, ack_delay: float = 0.0) -> bool:
@@ -117,7 +123,7 @@ class LossDetector[Key: Hashable]:
             return False
         self._progress_at = self._timer_from = now
         self._probes = self._doubted = 0
-        if repeat and (original is None or original.serial < repeat.serial):
+        if repeat and repeat.serial >= self._held_up and (original is None or original.serial < repeat.serial):
             self._measure_repeat(repeat, now, ack_delay)
         if repeat and probed and original is None:
             # The link may only be slow. Crediting the probe would declare all that was sent before it lost.
@@ -144,7 +150,7 @@ class LossDetector[Key: Hashable]:
         if original:
             self._overtaken = max(self._overtaken, original.serial)
             # Karn's rule: an acknowledgement that a retransmission may have caused is no sample.
-            if repeat is None or repeat.serial < original.serial:
+            if original.serial > max(self._held_up, repeat.serial if repeat else 0):
                 path.measured(now - original.sent_at, ack_delay, original)
                 self._min_timeout = 0.0
             path.acknowledged(size, original, now)

@@ -32,6 +32,19 @@ def test_an_overtaken_datagram_is_lost_after_the_reordering_time(flight):
     assert retransmit(flight, flight.wake_at) == [1, 2]
 
 
+@pytest.mark.parametrize("is_repeated", [False, True])
+def test_cumulative_acknowledgement_that_waited_for_a_retransmission_does_not_raise_the_round_trip(is_repeated):
+    flight = LossDetector(CongestionController(), is_cumulative=True)
+    flight.sent(0, 100, 0.0)
+    flight.acknowledged([0], 0.1)
+    for key in [1, 2, *[2] * is_repeated]:
+        flight.sent(key, 100, 1.0)
+    flight.sent(1, 100, 9.0)
+    flight.acknowledged([1], 9.1)
+    flight.acknowledged([2], 9.2)
+    assert flight.path.rtt.smoothed == pytest.approx(0.1)
+
+
 def test_silence_causes_single_probes_with_bounded_backoff(flight):
     times = [1.0]
     for _ in range(6):

@@ -24,8 +24,8 @@ class Flight:
 
     __slots__ = ("_base", "_detector", "_firsts", "_runs", "_stops")
 
-    def __init__(self, path: CongestionController) -> None:
-        self._detector: LossDetector[int] = LossDetector(path)
+    def __init__(self, path: CongestionController, *, is_cumulative: bool = False) -> None:
+        self._detector: LossDetector[int] = LossDetector(path, is_cumulative=is_cumulative)
         self._firsts: list[int] = []
         """The first sequence number of each unacknowledged datagram, in order.
 

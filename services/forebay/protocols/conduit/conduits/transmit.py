@@ -236,7 +236,7 @@ class TransmitConduit:
         self._lock = link.lock
         self._takes_runs = link.takes_runs if self.window.grows else None
         self._marker = conduit_marker(conduit)
-        self._flight = Flight(link.path)
+        self._flight = Flight(link.path, is_cumulative=link.peer is None)
         self._polls = AckPoller(settings, link.path)
         self._packer = Packer(self._marker, preferred, settings.latency_budget)
         self._synchs: list[OutgoingDatagram] = []
