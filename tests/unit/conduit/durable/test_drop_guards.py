@@ -94,11 +94,12 @@ async def test_full_buffer_drops_samples_only_during_an_outage(node, monkeypatch
         assert (await deliver(subscription), subscription.log.state.dropped) == (taken, dropped)
 
 
-async def test_samples_that_arrive_while_a_subscription_loads_are_acknowledged_when_stored(node):
+async def test_samples_that_arrive_while_a_subscription_loads_are_acknowledged_when_stored(node, monkeypatch):
+    monkeypatch.setattr(subscription_module, "BUFFER_SAMPLES", len(SAMPLES))
     is_loaded = asyncio.Event()
     node.table.load = is_loaded.wait
     async with node.subscription(SubscriptionState(overflow=Overflow.DROP_OLDEST)) as subscription:
-        assert await deliver(subscription) == len(SAMPLES)
+        assert [await deliver(subscription), await deliver(subscription)] == [len(SAMPLES), 0]
         (hold,) = node.runtime.core.reception.holds.take.call_args.args
         node.runtime.core.release.assert_not_called()
         is_loaded.set()
