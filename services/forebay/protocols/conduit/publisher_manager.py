@@ -433,6 +433,7 @@ class PublisherManager:
         fan_out, targets = self._fan_out(publisher), self._declarations.own.targets(settings.rid)
         would_overtake = publisher.spilling and targets.own and not fan_out
         if settings.reliable and (would_overtake or not self.loopback.has_room(publisher)):
+            self.check_size(publisher, samples)
             write = Write(samples)
             publisher.congested(write, samples, settings.conduit, partial(self._spill, publisher.number))
             if write.spilled:

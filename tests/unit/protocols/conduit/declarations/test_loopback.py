@@ -4,7 +4,7 @@ import pytest
 
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.declarations.events import DeclarationKind
-from forebay.protocols.conduit.errors import WindowFullError
+from forebay.protocols.conduit.errors import SampleTooLargeError, WindowFullError
 from forebay.protocols.conduit.loopback import MAX_SAMPLES
 from forebay.protocols.conduit.wire.messages import ResultStatus
 from support.conduit.simulated_network import Impairments, SimNet, numbered
@@ -169,6 +169,8 @@ def test_no_sample_overtakes_those_that_are_spilled_for_a_local_subscriber(net, 
     allowed[0] = MAX_SAMPLES
     net.run(1.0)
     local.write(publisher, b"second")
+    with pytest.raises(SampleTooLargeError):
+        local.write(publisher, bytes(70 << 20))
     assert local.sim.listener.spilled[publisher] == [b"first", b"second"]
 
 
