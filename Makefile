@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 SHELL := /bin/bash
 # That of .python-version, if it is installed: the Spark jobs need a pandas that has no wheels for later versions.
-PYTHON ?= $(or $(shell command -v python$(file < .python-version)),python3)
+PYTHON ?= $(or $(shell command -v python$$(cat .python-version)),python3)
 VENV  := .venv
 BIN   := $(VENV)/bin
 SCALE ?= 1

@@ -164,7 +164,7 @@ class Abort(BaseException):
 
 
 async def fail_in_a_task_group():
-    """Before Python 3.13, this leaves the calling task marked as being canceled."""
+    """The group cancels the calling task, which must not end a worker."""
 
     async def fail():
         await asyncio.sleep(0)

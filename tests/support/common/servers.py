@@ -10,7 +10,7 @@ async def stop_server(server: asyncio.AbstractServer, abort: Callable[[], object
     """Stop listening, and call `abort` until no connection is left.
 
     A connection reaches its protocol several turns of the event loop after it was accepted. A single `abort` would
-    miss it, and from Python 3.12 `wait_closed` would then wait until the client hangs up.
+    miss it, and `wait_closed` would then wait until the client hangs up.
     """
     abort()
     if isinstance(server, asyncio.Server):
@@ -19,7 +19,7 @@ async def stop_server(server: asyncio.AbstractServer, abort: Callable[[], object
             asyncio.get_running_loop().remove_reader(listener.fileno())
         await run_ready_tasks()
     server.close()
-    # With uvloop or Python 3.11, `wait_closed` returns while a connection is still on its way.
+    # With uvloop, `wait_closed` returns while a connection is still on its way.
     await run_ready_tasks()
     closed = asyncio.ensure_future(server.wait_closed())
     while not closed.done():
