@@ -137,7 +137,9 @@ class Plan:
             return Wait.NEVER
         # The session of a suspended peer ends early if its full window holds up the others.
         resumes = not self._has_small_window and silence < LEASE + self.resume_period - SESSION_MARGIN
-        return Wait.ALWAYS if resumes else Wait.DURING_SESSION
+        if resumes:
+            return Wait.ALWAYS
+        return Wait.NEVER if receiver.is_in_group else Wait.DURING_SESSION
 
     def _add(self, kind, round_trips=ROUND_TRIPS):
         number = len(self.machines) + 1
