@@ -128,7 +128,7 @@ def test_the_error_names_every_misfit_of_a_row():
         (b'[{"n": 1}]', "not a JSON object"),
         (b'{"n": 1} {"n": 2}', "not valid JSON"),
         (b"\xff", "neither JSON nor text"),
-        (b'{"b": ' + b"[" * 100_000 + b"}", "nested too deeply"),
+        (b'{"b": ' + b"[" * 3_000_000 + b"}", "nested too deeply"),
         (gzip.compress(b'{"n": 1}', mtime=0)[:-3], "not valid gzip"),
         (gzip.compress(b" " * (9 << 20), mtime=0), "more than 8 MiB"),
     ],
