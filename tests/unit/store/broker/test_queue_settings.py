@@ -17,7 +17,6 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError
 from forebay.store.broker.arguments import check_fits_resource, declared_spec
 from forebay.store.configuration import queue_spec
-from forebay.store.queueing.limits import has_limit
 from forebay.util.qualified_names import qualify
 from support.common.manifests import storequeue
 
@@ -64,6 +63,8 @@ def resource(**spec):
 @given(valid_arguments(), st.sampled_from(["/", "eu"]))
 @example({"x-queue-type": "quorum", "x-max-length": 0, "x-max-length-bytes": 500, "x-requeue-delay": 5}, "/")
 @example({"x-overflow": "reject-publish-dlx"}, "/")
+@example({"x-max-length": 10**12 + 1}, "/")
+@example({"x-max-length-bytes": values.MAX_INTEGER}, "/")
 def test_import_has_the_settings_of_the_declaration_and_accepts_it(arguments, host):
     export = json.dumps({"queues": [{"name": "orders", "vhost": host, "arguments": arguments}]})
     manifest = convert_definitions(export, "main", protect=True).manifests[Subject("queue", "orders", host)]
@@ -72,7 +73,7 @@ def test_import_has_the_settings_of_the_declaration_and_accepts_it(arguments, ho
     check_fits_resource(declared, imported)
     as_declared = replace(imported, resource_name="", declared=True)
     expected = replace(declared_spec(declared, imported.uid), stated=imported.stated)
-    if not has_limit(expected) and "x-overflow" not in arguments:  # It has no effect then.
+    if not arguments.keys() & {"x-max-length", "x-max-length-bytes", "x-overflow"}:  # It has no effect then.
         expected = replace(expected, overflow="reject-publish")
     assert as_declared == expected
 
