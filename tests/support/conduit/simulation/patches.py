@@ -27,6 +27,7 @@ SMALL_LIMITS = {
     "forebay.conduit.streams.publish_stream.MAX_UNSENT_OUTCOMES": 8,
     "forebay.protocols.conduit.conduits.discards.MAX_RANGES": 4,
     "forebay.protocols.conduit.conduits.receive.MAX_DISCARDED_RANGES": 2,
+    "forebay.protocols.conduit.conduits.transmit.MAX_REPEATED_DISCARDS": 1,  # It must stay below the previous one.
 }
 
 
