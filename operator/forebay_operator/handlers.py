@@ -11,6 +11,7 @@ from typing import Any
 import kopf
 import uvloop
 
+from forebay.util.cancellation import shielded
 from forebay_operator.kube import Kind
 from forebay_operator.kube.client import PAGE_SIZE
 from forebay_operator.kube.kinds import (
@@ -120,7 +121,7 @@ async def watch(
     # asyncio's own loop fills a buffer of 256 KiB for every TLS connection, and so for every watch.
     run = asyncio.create_task(asyncio.to_thread(uvloop.run, work), name="kopf")
     try:
-        await asyncio.shield(run)
+        await shielded(run)
     finally:
         stop.set()
         await asyncio.gather(run, return_exceptions=True)

@@ -15,6 +15,7 @@ from forebay.pb.backup.v1 import backup_pb2 as pb
 from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceServicer, add_BackupServiceServicer_to_server
 from forebay.runtime.errors import AbortedError, FailedPreconditionError, UnavailableError
 from forebay.runtime.grpc.handlers import Context, send_heartbeats
+from forebay.util.cancellation import shielded
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -94,7 +95,7 @@ class BackupServicer(BackupServiceServicer):
                 # Heartbeats start only now, because clients read backup.json from the first response.
                 send_heartbeats(context, lambda: pb.BackupResponse(estimated_bytes=export.estimated_bytes))
         finally:
-            await asyncio.shield(asyncio.wrap_future(self._thread.submit(chunks.close)))
+            await shielded(asyncio.wrap_future(self._thread.submit(chunks.close)))
 
 
 async def _send(context: Context, response: pb.BackupResponse) -> None:

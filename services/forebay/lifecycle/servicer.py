@@ -1,6 +1,5 @@
 """gRPC handlers of `forebay.lifecycle.v1.LifecycleService`."""
 
-import asyncio
 from collections.abc import Callable
 from typing import Any
 
@@ -20,6 +19,7 @@ from forebay.pb.lifecycle.v1.lifecycle_pb2_grpc import LifecycleServiceServicer,
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.monitoring.audit import record_action
+from forebay.util.cancellation import shielded
 
 Context = grpc.aio.ServicerContext[Any, Any]
 
@@ -69,9 +69,7 @@ class LifecycleServicer(LifecycleServiceServicer):
     async def Reattach(self, request: pb.ReattachRequest, context: Context) -> pb.ReattachResponse:
         """Give the retained data of a removed queue or peer to the queue or peer named in the request."""
         _check(request.source, request.target)
-        data, attached = await asyncio.shield(
-            self._active().reattach(request.source, request.target, swap=request.swap)
-        )
+        data, attached = await shielded(self._active().reattach(request.source, request.target, swap=request.swap))
         return pb.ReattachResponse(data=self._message(data), attached=attached)
 
     async def PurgeDetached(self, request: pb.PurgeDetachedRequest, context: Context) -> pb.PurgeDetachedResponse:
@@ -79,7 +77,7 @@ class LifecycleServicer(LifecycleServiceServicer):
         _check(request.source)
         found = self._active().find(request.source)
         record_action("purging detached data", *current_client(), name=found.entry.name, id=found.entry.id)
-        return pb.PurgeDetachedResponse(data=self._message(await asyncio.shield(self._active().purge(request.source))))
+        return pb.PurgeDetachedResponse(data=self._message(await shielded(self._active().purge(request.source))))
 
     async def ListLosses(self, request: pb.ListLossesRequest, context: Context) -> pb.ListLossesResponse:
         """Return the list of data that the service has found missing or damaged on its disk."""
@@ -89,7 +87,7 @@ class LifecycleServicer(LifecycleServiceServicer):
         """Clear the list of data that was found missing or damaged, and return the cleared entries."""
         manager = self._active()
         record_action("clearing losses", *current_client(), losses="; ".join(map(str, manager.report.losses)))
-        return pb.ClearLossesResponse(losses=map(_loss_message, await asyncio.shield(manager.clear_losses())))
+        return pb.ClearLossesResponse(losses=map(_loss_message, await shielded(manager.clear_losses())))
 
     def _active(self) -> LifecycleManager:
         if not self._manager.active:

@@ -30,6 +30,7 @@ from forebay.outfeed.token import Token, make_tokens, message_key
 from forebay.runtime.byte_budget import ByteBudget
 from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.monitoring.throttled_log import DETAILED, HOURLY, ThrottledLog
+from forebay.util.cancellation import shielded
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.peerfeed import Peerfeed
@@ -270,7 +271,7 @@ class Masterfeed:
             await self._write(batch)
         batch.done.set_result(True)
         for other in batch.awaited:
-            if not await asyncio.shield(other):
+            if not await shielded(other):
                 raise IntakeFullError("a concurrent offer of the same article could not be stored: offer it again")
         return batch.verdicts
 

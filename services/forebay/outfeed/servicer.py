@@ -33,6 +33,7 @@ from forebay.runtime.grpc.response_size import (
     split,
 )
 from forebay.runtime.monitoring.audit import record_action
+from forebay.util.cancellation import shielded
 
 if TYPE_CHECKING:
     from forebay.outfeed.components import OutfeedComponents
@@ -173,7 +174,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         entries = await dead_letters_module.purge(peers[request.peer], _dead_letter_filter(request))
         record_action("dead letters purged", *current_client(), peerfeed=request.peer, entries=entries)
         # After a crash, the audit would otherwise take the articles for lost, and send them.
-        await asyncio.shield(peers.flush())
+        await shielded(peers.flush())
         return pb.PurgeDeadLettersResponse(entries=entries)
 
     async def Withdraw(self, request: pb.WithdrawRequest, context: Context) -> pb.WithdrawResponse:

@@ -11,6 +11,7 @@ from forebay.outfeed.incoming.article import message_id_problem, printable_id
 from forebay.outfeed.token import message_key
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
+from forebay.util.cancellation import shielded
 
 MAX_MESSAGE_IDS = 1000
 BATCH = 20
@@ -80,7 +81,7 @@ async def record(components: OutfeedComponents) -> None:
     feedlog = components.storage.feedlog
     needed = feedlog.next_flush
     for _ in range(2):  # On a full disk, the first flush frees the reserve.
-        await asyncio.shield(components.peers.flush())
+        await shielded(components.peers.flush())
         if feedlog.flushed >= needed:
             return
     problem = "the disk is full, so a crash would undo the withdrawal: free disk space, and repeat the call"

@@ -31,6 +31,7 @@ from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.serving import ServingStore
+from forebay.util.cancellation import shielded
 from forebay.util.plurals import Count
 from forebay.util.qualified_names import DEFAULT_HOST
 from forebay.util.turns import in_turns
@@ -132,7 +133,7 @@ class QueueBackend(LifecycleBackend):
             broker = self._serving.broker
             exchanges = (*broker.exchanges.declared.values(), *(item.spec for item in self._exchanges.values()))
             if any(spec.delayed for spec in exchanges):
-                await asyncio.shield(broker.delayed.open())
+                await shielded(broker.delayed.open())
 
     async def complete(self) -> None:
         """Finish applying a configuration by declaring the objects of its StoreImports.

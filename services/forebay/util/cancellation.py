@@ -48,6 +48,17 @@ def _forget(task: asyncio.Future[Any]) -> None:
         task.exception()
 
 
+async def shielded[T](work: Awaitable[T]) -> T:
+    """Await `work`, and let it continue if the caller is cancelled.
+
+    Unlike `asyncio.shield`, this does not log a later exception of `work` that another task handles.
+    """
+    future = asyncio.ensure_future(work)
+    if not future.done():
+        await asyncio.wait([future])
+    return future.result()
+
+
 async def clean_up[T](work: Awaitable[T]) -> T:
     """Run cleanup `work` in a task of its own, and wait for it.
 

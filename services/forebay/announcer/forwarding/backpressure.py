@@ -2,6 +2,8 @@
 
 import asyncio
 
+from forebay.util.cancellation import shielded
+
 MAX_WAIT = 2.0
 """Longest pause of announce handling, in seconds. Answering clients matters more than forwarding their announces."""
 
@@ -44,7 +46,7 @@ class Backpressure:
         loop = asyncio.get_running_loop()
         began = loop.time()
         while self.pause:
-            await asyncio.shield(self.pause)
+            await shielded(self.pause)
         return loop.time() - began
 
     def _resume(self) -> None:

@@ -21,6 +21,7 @@ from forebay.announcer.persistence.digest import NO_DIGEST, spec_digest
 from forebay.announcer.persistence.job_codec import ClockReading, decode, due, encode, row_key
 from forebay.announcer.persistence.overflow_stream import OverflowStream
 from forebay.spill import LeaseLostError, Row, SpillError, SpillFullError
+from forebay.util.cancellation import shielded
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.dispatcher import Dispatcher
@@ -123,9 +124,9 @@ class JobStore:
         if self._stream.usable and (self._changes or self._stream.has_unsynced):
             if self._next_flush is None:
                 self._next_flush = asyncio.get_running_loop().create_future()
-            await asyncio.shield(self._next_flush)
+            await shielded(self._next_flush)
         elif self._stream.usable and self._current_flush:
-            await asyncio.shield(self._current_flush)
+            await shielded(self._current_flush)
 
     async def run(self) -> NoReturn:
         """Load the stored forwarding jobs from Redis, and then write job changes until cancelled.

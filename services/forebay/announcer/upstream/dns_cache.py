@@ -7,6 +7,8 @@ import socket
 from collections import OrderedDict
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.util.cancellation import shielded
+
 if TYPE_CHECKING:
     from forebay.runtime.network.happy_eyeballs import AddressInfo
 
@@ -50,7 +52,7 @@ class DnsCache:
                 await asyncio.wait([lookup], timeout=REFRESH_WAIT)
         if entry is not None and not lookup.done():
             return entry.addresses
-        return await asyncio.shield(lookup)
+        return await shielded(lookup)
 
     async def close(self) -> None:
         """Cancel the lookups in progress."""

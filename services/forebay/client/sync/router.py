@@ -26,7 +26,7 @@ from forebay.runtime import AddressError
 from forebay.runtime.arguments import Directory, Seconds
 from forebay.runtime.closing import Closing
 from forebay.util.callbacks import refuse_awaitable
-from forebay.util.cancellation import detach
+from forebay.util.cancellation import detach, shielded
 
 _OPEN_PROCESSES: set[SyncProcess] = set()
 _SEND_ERRORS = """
@@ -178,7 +178,7 @@ class _ProcessOpener(Closing):
         if self._opening is None or (self._opening.done() and self.process is None):
             self._opening = detach(self._open())
         # One caller's timeout must not end the attempt that the others wait for.
-        process = await asyncio.shield(self._opening)
+        process = await shielded(self._opening)
         if self._is_closed:
             raise ClosedError("the process is closed: create another")
         return process

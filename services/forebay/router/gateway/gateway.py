@@ -30,6 +30,7 @@ from forebay.router.processes import ProcessTable
 from forebay.router.switch import Switch
 from forebay.runtime.ending import hand_over, until
 from forebay.runtime.errors import PermissionDeniedError, ServiceError
+from forebay.util.cancellation import shielded
 
 DEFAULT_NAME = "rpc"
 IDLE_SECONDS = 60.0
@@ -116,7 +117,7 @@ class Gateway:
         sender.calls += 1
         try:
             # Shielded, because concurrent calls share the registration.
-            thread = sender.thread.result() if sender.thread.done() else await asyncio.shield(sender.thread)
+            thread = sender.thread.result() if sender.thread.done() else await shielded(sender.thread)
             # The rules may have changed since the thread was registered.
             if not self._switch.settings.may_use(principals, thread.name):
                 raise PermissionDeniedError(

@@ -13,6 +13,7 @@ from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult, Revisions
 from forebay.runtime.errors import UnimplementedError
 from forebay.runtime.service import ResourceService
+from forebay.util.cancellation import shielded
 
 T = TypeVar("T")
 Apply = Callable[[ConfigDocument], Awaitable[Sequence[ResourceResult]]]
@@ -67,7 +68,7 @@ class Configuration:
         task = asyncio.get_running_loop().create_task(work)
         self._working.add(task)
         task.add_done_callback(self._working.discard)
-        return await asyncio.shield(task)
+        return await shielded(task)
 
     async def _apply_if_newer(self, document: ConfigDocument, merge: bool) -> bool:
         async with self._lock:

@@ -15,6 +15,7 @@ from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.grpc.heartbeats import HEARTBEATS, HeartbeatWriter
 from forebay.runtime.grpc.login_metadata import Metadata
 from forebay.runtime.grpc.reads import read_message
+from forebay.util.cancellation import shielded
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.open_calls import OpenCall
@@ -90,7 +91,7 @@ class _ResponseWriter:
         self._has_begun = True
         self.first_write = asyncio.ensure_future(self._write_first(response))
         self.first_write.add_done_callback(self._forget_first_write)
-        return asyncio.shield(self.first_write)
+        return shielded(self.first_write)
 
     async def _write_first(self, response: Any) -> None:
         headers, self.headers = self.headers, ()

@@ -12,6 +12,7 @@ from forebay.spill.redis.aof_sync import AofSyncBarrier
 from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.redis.session import RedisSession
 from forebay.spill.settings import RESTART, SpillSettings
+from forebay.util.cancellation import shielded
 
 Locate = Callable[[], Awaitable[Endpoint | None]]
 """Returns the endpoint to connect to, or None for a Unix socket. Raises `SpillUnavailableError`."""
@@ -109,7 +110,7 @@ class RedisServer:
             try:
                 self._session = session
                 self._up.set()
-                await asyncio.shield(session.lost)
+                await shielded(session.lost)
             finally:
                 self._ended()
                 await session.close()

@@ -3,7 +3,6 @@
 Queue and exchange names include their virtual host.
 """
 
-import asyncio
 import secrets
 from dataclasses import replace
 from functools import partial
@@ -23,6 +22,7 @@ from forebay.store.broker.records import Forwarding
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
+from forebay.util.cancellation import shielded
 from forebay.util.qualified_names import SEPARATOR, qualify, split
 
 if TYPE_CHECKING:
@@ -116,7 +116,7 @@ class Session:
     async def prepare_delay(self) -> None:
         """Create the queue in which delayed messages wait, unless it exists."""
         if not self.can_delay:
-            await asyncio.shield(self.broker.delayed.open())
+            await shielded(self.broker.delayed.open())
 
     def publisher_name(self, name: str) -> str:
         """Return the publisher name under which this client's messages are deduplicated.
@@ -300,7 +300,7 @@ class Session:
             problem = f"the disk is full, and deleting {subject} would retain its messages: purge it first"
             raise FailedPreconditionError(problem, reason="DISK_FULL")
         self.record("queue deleted", queue=name, messages=status.messages)
-        await asyncio.shield(queues.delete(queues.by_name[name], "deleted"))
+        await shielded(queues.delete(queues.by_name[name], "deleted"))
         return status.ready
 
     async def purge(self, queue: Queue) -> int:
@@ -314,7 +314,7 @@ class Session:
             self.record("queue purged", queue=queue.spec.name, messages=removed)
             return removed
 
-        return await asyncio.shield(purge_and_record())  # A client that hangs up is logged too.
+        return await shielded(purge_and_record())  # A client that hangs up is logged too.
 
     # Exchanges
     async def declare_exchange(self, exchange: pb.Exchange) -> None:

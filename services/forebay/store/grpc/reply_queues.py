@@ -6,6 +6,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import NotFoundError, invalid_field
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.session import Session
+from forebay.util.cancellation import shielded
 from forebay.util.qualified_names import qualify, split
 from forebay.util.reply_queues import DIRECT_REPLY_TO, reply_queue_name
 
@@ -26,7 +27,7 @@ async def open_reply_queue(session: Session, start: pb.ConsumeStart) -> Queue:
         raise NotFoundError(f"vhost '{host:.255}' does not exist, or is not permitted: name another")
     creating = asyncio.ensure_future(_replace(session, qualify(host, reply_queue_name(start.reply_key))))
     try:
-        return await asyncio.shield(creating)
+        return await shielded(creating)
     except asyncio.CancelledError:
         creating.add_done_callback(lambda _: session.close())  # A creation outlasts its caller.
         raise

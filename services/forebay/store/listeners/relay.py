@@ -20,6 +20,7 @@ from forebay.runtime.network.address import Address, parse_address
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.relay_probe import RUN_BYTES, UNKNOWN_RUN, RelayProbe, run_of
 from forebay.store.replication.cluster import Cluster
+from forebay.util.cancellation import shielded
 
 NONCE_BYTES = KEY_BYTES = SIGNATURE_BYTES = 32
 CLAIM = struct.Struct(f"!16p56p{RUN_BYTES}sH")
@@ -87,7 +88,7 @@ class Relay:
         if pod not in self._offers:
             self._offers[pod] = asyncio.create_task(self._cluster.relay_offer(pod, CONNECT_SECONDS))
         try:
-            offer = await asyncio.shield(self._offers[pod])
+            offer = await shielded(self._offers[pod])
             if len(offer) != OFFER.size:
                 raise ConnectionError("it does not answer, or has no relay listener")
             port, key = OFFER.unpack(offer)

@@ -20,4 +20,4 @@ class Notifier:
         """Wait for the next `wake`."""
         if self._future is None or self._future.done():
             self._future = asyncio.get_running_loop().create_future()
-        await asyncio.shield(self._future)
+        await asyncio.shield(self._future)  # noqa: TID251 it is faster, and this future never fails

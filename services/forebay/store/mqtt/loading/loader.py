@@ -19,6 +19,7 @@ from forebay.store.mqtt.loading.logins import Logins
 from forebay.store.mqtt.loading.message_loader import MessageLoader
 from forebay.store.mqtt.loading.session_loader import SessionLoader
 from forebay.store.mqtt.server import MqttServer
+from forebay.util.cancellation import shielded
 
 MAX_ENTRIES = 1000
 """Maximum number of sessions or messages in one request."""
@@ -50,7 +51,7 @@ class StateLoader:
         # A caller that gives up must not leave stored messages without their record.
         work = asyncio.ensure_future(self._load(caller, request))
         work.add_done_callback(self._end_turn)
-        return await asyncio.shield(work)
+        return await shielded(work)
 
     def _end_turn(self, work: asyncio.Future[pb.LoadMqttStateResponse]) -> None:
         self._turn.release()

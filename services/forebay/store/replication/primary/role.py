@@ -23,6 +23,7 @@ from forebay.store.replication.primary.damage_survey import DamageSurvey
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.primary.in_sync import HEARTBEAT_SECONDS, InSyncSet, OnCopies
 from forebay.store.replication.primary.repairs import Repairs
+from forebay.util.cancellation import shielded
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -86,7 +87,7 @@ class Primary:
 
     async def _save(self, position: Position, record: pb.ReplicaSetRecord) -> None:
         # A save delays its own cancellation, so a stalled disk would keep a replaced primary from exiting.
-        await asyncio.shield(self._volume.save(position=position.message(), in_sync=record, suspect=False))
+        await shielded(self._volume.save(position=position.message(), in_sync=record, suspect=False))
 
     async def _compare_replicas(self) -> None:
         await self._service.recorder()  # The queues and the catalog are open then.
