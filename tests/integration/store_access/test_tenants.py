@@ -64,7 +64,7 @@ async def test_leaked_streams_leave_the_reserve_of_another_virtual_host(server, 
 
     streams = []
     secure(server, authority)
-    server.spec |= {"virtualHosts": [{"name": "shop"}], "memory": {"limit": "192MiB"}}
+    server.spec |= {"virtualHosts": [{"name": "shop"}], "memory": {"limit": "256MiB"}}
     server.user("shop", certificateName="shop", permissions=[{"virtualHost": "shop"}])
     server.user("app", certificateName="app")
     await server.start()
