@@ -76,7 +76,8 @@ class Client:
     # Observation
     def receive(self) -> None:
         """Take the deliveries that have arrived."""
-        self._connection.process_data_events(0)
+        with suppress(ChannelClosedByBroker):  # pika raises it again, after `apply` has reported it.
+            self._connection.process_data_events(0)
 
     def counts(self, queue: str) -> tuple[int, int] | None:
         """Return the number of ready messages and of consumers, or None if the queue is missing."""
