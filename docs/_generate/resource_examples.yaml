@@ -68,7 +68,6 @@ apiVersion: forebay.dev/v1alpha1
 kind: Announcer
 metadata: {name: lan}
 spec:
-  externalService: {type: ClusterIP} # the default is a load balancer
   forwarding: {workers: 200} # enough for a client with thousands of torrents
 ---
 apiVersion: forebay.dev/v1alpha1
@@ -98,7 +97,6 @@ apiVersion: forebay.dev/v1alpha1
 kind: ConduitNode
 metadata: {name: plant}
 spec:
-  externalService: {type: ClusterIP} # the default is a load balancer for each pod
   spillRef: {name: backlogs}
 ---
 apiVersion: forebay.dev/v1alpha1

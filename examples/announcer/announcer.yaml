@@ -5,8 +5,6 @@ kind: Announcer
 metadata:
   name: lan
 spec:
-  # A LoadBalancer would admit everyone; restrict it with `loadBalancerSourceRanges`, or list the `torrents`.
-  externalService: {type: ClusterIP}
   spillRef:
     name: announces
   announces:

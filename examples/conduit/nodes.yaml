@@ -1,12 +1,10 @@
 # Two nodes that connect to each other. An edge device can connect to either or both.
 # NAME-conduitnode-pods is the headless Kubernetes Service of a ConduitNode; `forebay up` resolves such names too.
-# Anyone who can reach a node can join, so set `authentication` before you change `externalService` to a LoadBalancer.
 apiVersion: forebay.dev/v1alpha1
 kind: ConduitNode
 metadata:
   name: press
 spec:
-  externalService: {type: ClusterIP}
   scouting: {interval: 1s}
   resources:
     - uri: /plant/press/force
@@ -19,7 +17,6 @@ kind: ConduitNode
 metadata:
   name: oven
 spec:
-  externalService: {type: ClusterIP}
   listeners:
     udp: {port: 7450}
     grpc: {port: 7451}

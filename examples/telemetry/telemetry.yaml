@@ -17,7 +17,6 @@ kind: ConduitNode
 metadata:
   name: gateway
 spec:
-  externalService: {type: ClusterIP}
   spillRef: {name: samples}
 ---
 # Creates the durable subscription, and deletes a sample from it only after the Store has confirmed it.

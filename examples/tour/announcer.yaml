@@ -7,4 +7,3 @@ spec:
   spillRef: {name: backlogs}
   memory: 128MiB
   forwarding: {workers: 200}
-  externalService: {type: ClusterIP} # not reachable from outside the cluster

@@ -6,7 +6,6 @@ metadata:
 spec:
   spillRef: {name: backlogs}
   memory: 128MiB
-  externalService: {type: ClusterIP} # not reachable from outside the cluster
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Shovel

@@ -35,4 +35,3 @@ metadata:
   name: shop
 spec:
   clients: [web]
-  externalService: {type: ClusterIP}

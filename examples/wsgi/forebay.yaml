@@ -22,5 +22,4 @@ apiVersion: forebay.dev/v1alpha1
 kind: ConduitNode
 metadata:
   name: shop
-spec:
-  externalService: {type: ClusterIP}
+spec: {}

@@ -81,26 +81,20 @@ class Monitoring(Model):
 
 
 class NetworkPolicySettings(Model):
-    """Settings that restrict which sources may connect to the ports of services.
-
-    Each is a list of NetworkPolicy peers. The value None keeps the default rules for those ports.
-    """
+    """The sources that may connect to the ports of services, as lists of NetworkPolicy peers."""
 
     clients: Items[dict[str, Any]] | None = None
-    """The NetworkPolicy peers that may connect to the client ports of services, besides Forebay's own pods.
+    """The peers that may reach unexposed client ports, besides Forebay's pods and the namespaces that a service names.
 
-    None keeps the default rules. The setting does not apply to ports that are exposed outside the cluster.
+    None admits the service's own namespace.
     """
     metrics: Items[dict[str, Any]] | None = None
-    """The NetworkPolicy peers that may reach the health and metrics ports, besides Forebay's own pods.
+    """The peers that may reach the health and metrics ports, besides Forebay's own pods.
 
-    None keeps the default rules.
+    None admits the service's own namespace, and the namespace `monitoring`.
     """
     operator: Items[dict[str, Any]] = ()
-    """The NetworkPolicy peers that select the operator's own pods.
-
-    Every port that `clients` or `metrics` restricts admits these peers too.
-    """
+    """The peers that select the operator's own pods, which may reach all client and metrics ports."""
 
 
 class Settings(Model):

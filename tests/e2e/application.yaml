@@ -67,7 +67,6 @@ metadata: {name: main, namespace: forebay-e2e-platform}
 spec:
   spillRef: {name: backlogs}
   memory: 128MiB
-  externalService: {type: ClusterIP}
   clients: [till]
   clientNamespaces: {till: forebay-e2e-shop}
   access:
@@ -92,7 +91,6 @@ metadata: {name: main, namespace: forebay-e2e-platform}
 spec:
   spillRef: {name: backlogs}
   memory: 128MiB
-  externalService: {type: ClusterIP}
   clients: [till]
   clientNamespaces: {till: forebay-e2e-shop}
   access:

@@ -29,7 +29,7 @@ def swarm(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathF
     """Provide a Ready Announcer that forwards to another Announcer and to a missing one."""
     namespace = ClusterNamespace(cluster, NAMESPACE, tmp_path_factory.mktemp("swarm"))
     pods = [helper_pod(release, name) for name in (NEAR, FAR)]
-    namespace.apply(*pods, announcer_manifest("upstream"), announcer_manifest())
+    namespace.apply(*pods, announcer_manifest("upstream"), announcer_manifest(externalService={"type": "LoadBalancer"}))
     namespace.until_ready()
     until(lambda: all(namespace.pod_ready(name) for name in (NEAR, FAR)))
     # A Service routes to a pod only shortly after it is ready.

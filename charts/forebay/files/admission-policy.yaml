@@ -70,37 +70,6 @@ validations:
     !(has(variables.spec.takeOverFrom)))
   messageExpression: '"ScheduledBackup/" + string(object.metadata.name) + ": spec.exclusive: is not set, so a copy in a recovery
     drill can add to these backups and delete them; set it to true, or to false to accept every copy of the service"'
-- expression: request.kind.kind != "ConduitNode" || "spec.externalService" in variables.ignored || !(!(has(variables.spec.authentication)
-    || has(variables.spec.hostNetwork) && variables.spec.hostNetwork == true) && !(has(variables.spec.externalService) &&
-    has(variables.spec.externalService.type) && variables.spec.externalService.type == "ClusterIP" || has(variables.spec.externalService)
-    && has(variables.spec.externalService.loadBalancerSourceRanges) && variables.spec.externalService.loadBalancerSourceRanges.exists(item,
-    true)))
-  messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.externalService: exposes the node in a cluster
-    without authentication, so anyone who can reach it can publish and subscribe; set spec.authentication, set loadBalancerSourceRanges
-    or the type ClusterIP, or add the annotation `forebay.dev/ignore-warnings: spec.externalService`"'
-- expression: request.kind.kind != "ConduitNode" || "spec.hostNetwork" in variables.ignored || !(has(variables.spec.hostNetwork)
-    && variables.spec.hostNetwork == true && !(has(variables.spec.authentication)))
-  messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.hostNetwork: exposes the node without authentication,
-    so anyone who can reach its host can publish and subscribe; set spec.authentication, or add the annotation `forebay.dev/ignore-warnings:
-    spec.hostNetwork`"'
-- expression: request.kind.kind != "ConduitNode" || "spec.authentication" in variables.ignored || !(has(variables.spec.access)
-    && variables.spec.access.exists(item, true) && !(has(variables.spec.authentication)))
-  messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.authentication: is not set, and spec.access
-    applies only to gRPC, so anyone who can reach the peer port can publish and subscribe; set it, or add the annotation `forebay.dev/ignore-warnings:
-    spec.authentication`"'
-- expression: request.kind.kind != "Announcer" || "spec.externalService" in variables.ignored || !((!(has(variables.spec.listeners)
-    && has(variables.spec.listeners.http) && has(variables.spec.listeners.http.enabled) && variables.spec.listeners.http.enabled
-    == false || has(variables.spec.listeners) && has(variables.spec.listeners.http) && has(variables.spec.listeners.http.address)
-    && variables.spec.listeners.http.address.matches("^(127[.]|::1$)")) || !(has(variables.spec.listeners) && has(variables.spec.listeners.udp)
-    && has(variables.spec.listeners.udp.enabled) && variables.spec.listeners.udp.enabled == false || has(variables.spec.listeners)
-    && has(variables.spec.listeners.udp) && has(variables.spec.listeners.udp.address) && variables.spec.listeners.udp.address.matches("^(127[.]|::1$)")))
-    && !(has(variables.spec.torrents) && has(variables.spec.torrents.mode) && variables.spec.torrents.mode == "allow") &&
-    !(has(variables.spec.externalService) && has(variables.spec.externalService.type) && variables.spec.externalService.type
-    == "ClusterIP" || has(variables.spec.externalService) && has(variables.spec.externalService.loadBalancerSourceRanges)
-    && variables.spec.externalService.loadBalancerSourceRanges.exists(item, true)))
-  messageExpression: '"Announcer/" + string(object.metadata.name) + ": spec.externalService: exposes the tracker in a cluster,
-    so anyone who can reach it can announce any torrent; list the allowed ones in spec.torrents, set loadBalancerSourceRanges
-    or the type ClusterIP, or add the annotation `forebay.dev/ignore-warnings: spec.externalService`"'
 - expression: request.kind.kind != "Store" || "spec.mqtt.anonymousUser" in variables.ignored || !(has(variables.spec.mqtt)
     && has(variables.spec.mqtt.anonymousUser) && (has(variables.spec.service) && has(variables.spec.service.type) && !(has(variables.spec.service)
     && has(variables.spec.service.type) && variables.spec.service.type == "ClusterIP" || has(variables.spec.service) && has(variables.spec.service.loadBalancerSourceRanges)

@@ -144,11 +144,9 @@ spark:
 monitoring:
   serviceMonitor: {{ .Values.monitoring.serviceMonitor.enabled }}
   labels: {{ .Values.monitoring.labels | toJson }}
-{{- $peers := pick .Values.networkPolicy "clients" "metrics" }}
-{{- if or (kindIs "slice" $peers.clients) (kindIs "slice" $peers.metrics) }}
 networkPolicy:
-  clients: {{ toJson $peers.clients }}
-  metrics: {{ toJson $peers.metrics }}
+  clients: {{ toJson .Values.networkPolicy.clients }}
+  metrics: {{ toJson .Values.networkPolicy.metrics }}
   operator:
     - namespaceSelector:
         matchLabels:
@@ -156,7 +154,6 @@ networkPolicy:
       podSelector:
         matchLabels:
           {{- include "forebay.selector" . | nindent 10 }}
-{{- end }}
 service:
   {{- .Values.service | toYaml | nindent 2 }}
 valkey:

@@ -16,8 +16,8 @@ spec:
     - ports:
         - protocol: TCP
           port: health
-      {{- if kindIs "slice" .Values.networkPolicy.metrics }}
       from:
+      {{- if kindIs "slice" .Values.networkPolicy.metrics }}
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: forebay-test
@@ -25,6 +25,11 @@ spec:
         {{- with .Values.networkPolicy.metrics }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+      {{- else }}
+        - podSelector: {}
+        - namespaceSelector:
+            matchLabels:
+              kubernetes.io/metadata.name: monitoring
       {{- end }}
   {{- else }}
   policyTypes: [Egress]

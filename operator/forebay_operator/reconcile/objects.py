@@ -64,6 +64,11 @@ class OwnedObjects:
         self._applied[identity] = AppliedRecord(owner_of(body), wanted, seen)
         log.info("applied", object="/".join(identity))
 
+    def has_applied(self, body: Body) -> bool:
+        """Return whether this manifest was the last one applied, and no watch has reported a change since."""
+        applied = self._applied.get(identity_of(body))
+        return applied is not None and applied.wanted == digest(body)
+
     async def remove(self, kind: Kind, owner: Resource, name: str) -> None:
         """Delete the named object if `owner` controls it."""
         found = await self._kube.find(kind, owner.metadata.namespace, name)

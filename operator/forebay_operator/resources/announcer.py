@@ -42,10 +42,7 @@ def announcer_objects(announcer: Announcer, spill_hash: str, settings: Settings,
 
 
 def tracker_listeners(announcer: Announcer) -> Iterator[Listener]:
-    """Yield the HTTP and UDP ports on which an Announcer serves BitTorrent clients.
-
-    By default, these ports accept connections from any address.
-    """
+    """Yield the HTTP and UDP ports on which an Announcer serves BitTorrent clients."""
     configured = announcer.spec.listeners
     audience = external_audience(announcer.spec.external_service)
     if configured.http.enabled:

@@ -91,10 +91,7 @@ def restart_fields(node: ConduitNode) -> Body:
 
 
 def peer_listeners(node: ConduitNode) -> Iterator[Listener]:
-    """Yield the UDP and TCP ports on which a ConduitNode accepts its peers.
-
-    By default, these ports accept connections from any address.
-    """
+    """Yield the UDP and TCP ports on which a ConduitNode accepts its peers."""
     configured = node.spec.listeners
     audience = external_audience(node.spec.external_service)
     yield Listener("udp", configured.udp.port, protocol=UDP, outside=True, audience=audience)

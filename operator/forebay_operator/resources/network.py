@@ -68,15 +68,20 @@ def service_port(name: str, port: int, application: str = "", protocol: str = TC
     return {"name": name, "port": port, "protocol": protocol, "targetPort": name, **non_empty(appProtocol=application)}
 
 
+def external_type(options: ServiceOptions | None) -> ServiceType:
+    """Return the type of Service that `spec.externalService` asks for. Without that field, nothing is exposed."""
+    return ServiceType.CLUSTER_IP if options is None else options.type or ServiceType.LOAD_BALANCER
+
+
 def external_service(
     owner: Resource, role: str, name: str, ports: Sequence[Body], options: ServiceOptions | None
 ) -> Body:
-    """Build a dual-stack Service for clients outside the cluster.
+    """Build the dual-stack Service that `spec.externalService`, given as `options`, can expose outside the cluster.
 
-    Its traffic policy is Local, which preserves client addresses and avoids a hop between nodes.
+    If it is exposed, its traffic policy is Local, which preserves client addresses and avoids a hop between nodes.
     """
     body = service(owner, role, name, ports, ipFamilyPolicy="PreferDualStack")
-    body = configured_service(body, options, ServiceType.LOAD_BALANCER)
+    body = configured_service(body, options, external_type(options))
     # Kubernetes rejects this field in a Service that is not exposed.
     if body["spec"]["type"] != ServiceType.CLUSTER_IP:
         body["spec"]["externalTrafficPolicy"] = "Local"

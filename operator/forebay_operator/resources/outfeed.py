@@ -49,12 +49,10 @@ def _nntp_listener(nntp: NntpListener, audience: Audience) -> Listener:
     """
     application = PASS_THROUGH if nntp.tls and nntp.tls.mode is TlsMode.IMPLICIT else OPAQUE
     if nntp.allow:
-        # An ipBlock does not select pods with every network plugin; the service checks their addresses.
         blocks = [{"ipBlock": {"cidr": str(ip_network(network, strict=False))}} for network in nntp.allow]
-        return Listener(
-            "nntp", nntp.port, application, callers=(ANY_POD, *blocks), checks_addresses=True, audience=audience
-        )
+        # An ipBlock does not select pods with every network plugin; the service checks their addresses.
+        callers = (ANY_POD, *blocks) if audience is Audience.EXTERNAL else tuple(blocks)
+        return Listener("nntp", nntp.port, application, callers=callers, checks_addresses=True, audience=audience)
     if nntp.users:
-        callers = () if audience is Audience.EXTERNAL else (ANY_POD,)
-        return Listener("nntp", nntp.port, application, callers=callers, audience=audience)
+        return Listener("nntp", nntp.port, application, audience=audience)
     return Listener("nntp", nntp.port, application, callers=(MANAGED_PODS,), audience=Audience.FOREBAY)

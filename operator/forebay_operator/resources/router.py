@@ -58,10 +58,7 @@ def process_listeners(router: Router) -> list[Listener]:
 
 
 def link_listeners(router: Router) -> list[Listener]:
-    """Return the UDP listener through which other routers link to this Router, if it has one.
-
-    By default, it is open to any address, because the routers authenticate each other with a shared key.
-    """
+    """Return the UDP listener through which other routers link to this Router, if it has one."""
     listener = router.spec.listeners.udp
     audience = external_audience(router.spec.external_service)
     return [Listener("udp", listener.port, protocol=UDP, outside=True, audience=audience)] if listener else []

@@ -15,10 +15,10 @@ from forebay_operator.resources.audiences import Audience, admitted_peers
 from forebay_operator.resources.lease import lease_rbac
 from forebay_operator.resources.names import ServiceNames
 from forebay_operator.resources.network import (
-    ANY_POD,
     PASS_THROUGH,
     TCP,
     configured_service,
+    external_type,
     headless_service,
     ingress_rule,
     network_policy,
@@ -56,10 +56,7 @@ class Listener:
     application: str = ""
     """The Service port's `appProtocol`."""
     callers: tuple[Body, ...] = ()
-    """The NetworkPolicy peers that may connect to this port by default. An empty tuple allows any address.
-
-    For client and metrics ports, the operator's settings can replace this list.
-    """
+    """The NetworkPolicy peers that are specific to this port. `admitted_peers` combines them with its audience."""
     protocol: str = TCP
     outside: bool = False
     """Whether the port is left out of the main Service, which clients in the cluster use.
@@ -88,25 +85,20 @@ def client_audience(resource: Service) -> Audience:
 def external_audience(options: ServiceOptions | None) -> Audience:
     """Return whether the ports of a Service meant for external access have clients inside or outside the cluster.
 
-    They are outside unless `options` changes the Service's type from the default, LoadBalancer, to ClusterIP.
+    `options` is the resource's `spec.externalService`.
     """
-    return Audience.CLIENTS if options and options.type is ServiceType.CLUSTER_IP else Audience.EXTERNAL
+    return Audience.CLIENTS if external_type(options) is ServiceType.CLUSTER_IP else Audience.EXTERNAL
 
 
 def grpc_listener(resource: Service) -> Listener:
-    """Describe a service's gRPC port.
-
-    By default, any pod in the cluster may connect to it. If the service is exposed outside the cluster, any address
-    may.
-    """
-    port = resource.spec.listeners.grpc.port
-    callers = () if is_exposed(resource) else (ANY_POD,)
-    return Listener("grpc", port, PASS_THROUGH, callers, audience=client_audience(resource))
+    """Describe a service's gRPC port."""
+    return Listener("grpc", resource.spec.listeners.grpc.port, PASS_THROUGH, audience=client_audience(resource))
 
 
 def health_listener(resource: Service) -> Listener:
-    """Return the health and metrics listener, which is open to all by default because it reveals no secrets."""
-    return Listener("health", resource.spec.listeners.health.port, "http", audience=Audience.METRICS)
+    """Describe the health and metrics port. It needs no login, so it is left out of a Service that is exposed."""
+    port = resource.spec.listeners.health.port
+    return Listener("health", port, "http", outside=is_exposed(resource), audience=Audience.METRICS)
 
 
 def service_objects(
@@ -141,7 +133,7 @@ def service_objects(
         account(resource, names),
         *(lease_rbac(resource, names.role, names.main, own_account) if uses_lease else ()),
         client_service(resource, names, listeners),
-        headless_service(resource, names.role, names.pods, [listener_port(grpc_listener(resource))]),
+        pods_service(resource, names),
         service_policy(resource, names, listeners, settings),
         disruption_budget(resource, names.role, names.main),
         service_set(
@@ -177,11 +169,18 @@ def account(resource: Service, names: ServiceNames) -> Body:
 
 
 def client_service(resource: Service, names: ServiceNames, listeners: Sequence[Listener]) -> Body:
-    """Build the Service for clients and Prometheus."""
+    """Build the Service for clients and, unless it is exposed, for Prometheus."""
     body = service(resource, names.role, names.main, [listener_port(item) for item in listeners if not item.outside])
     if is_exposed(resource) and any(listener.checks_addresses for listener in listeners):
         body["spec"]["externalTrafficPolicy"] = "Local"
     return configured_service(body, resource.spec.service, ServiceType.CLUSTER_IP)
+
+
+def pods_service(resource: Service, names: ServiceNames) -> Body:
+    """Build the headless Service. It has the health port only if the main Service lacks it, to avoid double scrapes."""
+    health = health_listener(resource)
+    listeners = [grpc_listener(resource), *([health] if health.outside else [])]
+    return headless_service(resource, names.role, names.pods, list(map(listener_port, listeners)))
 
 
 def listener_port(listener: Listener) -> Body:

@@ -16,7 +16,7 @@ from forebay_operator.resources.audiences import Audience, admitted_peers
 from forebay_operator.resources.connection import user_secret_name
 from forebay_operator.resources.labels import selector
 from forebay_operator.resources.names import CompactionNames, ServiceNames
-from forebay_operator.resources.network import ANY_POD, ingress_rule, network_policy
+from forebay_operator.resources.network import ingress_rule, network_policy
 from forebay_operator.resources.object_storage import storage_credentials
 from forebay_operator.resources.pod_spec import pod_base, same_node
 from forebay_operator.resources.purge import server
@@ -81,12 +81,12 @@ def spark_policy(compaction: Compaction, settings: Settings) -> Body:
     spec = compaction.spec
     own_pods = {"podSelector": {"matchLabels": selector(compaction, ROLE)}}
     ingress: list[Body] = [{"from": [own_pods]}]
+    monitors = admitted_peers(compaction, Audience.METRICS, (), settings)
     if spec.is_continuous:
         # For the operator, in whichever namespace it runs. The port is read-only, like the health port of a service.
-        ingress.append(ingress_rule(STATUS_PORT, *admitted_peers(compaction, Audience.METRICS, [ANY_POD], settings)))
+        ingress.append(ingress_rule(STATUS_PORT, *monitors))
     # If a run has a client certificate or storage credentials, users must open its UI with their own policy.
     if not has_credentials(spec):
-        monitors = admitted_peers(compaction, Audience.METRICS, (), settings)
         ingress += [ingress_rule(port, *monitors) for port in monitoring_ports(spec)]
     return network_policy(compaction, ROLE, CompactionNames.of(compaction).policy, ingress)
 

@@ -97,8 +97,8 @@ def user_listeners(store: Store) -> list[Listener]:
 
 def _on_external_service(store: Store, listener: Listener) -> Listener:
     if external_audience(store.spec.external_service) is Audience.EXTERNAL:
-        return replace(listener, callers=(), audience=Audience.EXTERNAL)
-    return replace(listener, callers=())
+        return replace(listener, audience=Audience.EXTERNAL)
+    return listener
 
 
 def _application(name: str, listener: UserListener) -> str:

@@ -87,17 +87,6 @@ def _is_public(service: str) -> Condition:
     return Not(Equals(f"{service}.type", "ClusterIP"), Lists(f"{service}.loadBalancerSourceRanges"))
 
 
-def _announces_over(protocol: str) -> Condition:
-    listener = f"listeners.{protocol}"
-    return Not(Equals(f"{listener}.enabled", False), Matches(f"{listener}.address", "^(127[.]|::1$)"))
-
-
-def _exposure(kind: str, condition: Condition, problem: str, remedy: str) -> WarningRule:
-    field = "externalService"
-    remedies = f"{remedy}, set loadBalancerSourceRanges or the type ClusterIP, or {how_to_ignore(field)}"
-    return WarningRule(kind, field, AllOf(condition, _is_public(field)), problem, remedies)
-
-
 def _anonymous_mqtt() -> WarningRule:
     field = "mqtt.anonymousUser"
     listed = "externalService.listeners"
@@ -173,38 +162,7 @@ DEFAULTS = (
 """The rules that warn about settings, mostly defaults, that can lose data or stop the flow of messages."""
 
 EXPOSURES = (
-    _exposure(
-        "ConduitNode",
-        Not(Has("authentication"), Equals("hostNetwork", True)),
-        "exposes the node in a cluster without authentication, so anyone who can reach it can publish and subscribe",
-        "set spec.authentication",
-    ),
-    WarningRule(
-        "ConduitNode",
-        "hostNetwork",
-        AllOf(Equals("hostNetwork", True), Not(Has("authentication"))),
-        "exposes the node without authentication, so anyone who can reach its host can publish and subscribe",
-        f"set spec.authentication, or {how_to_ignore('hostNetwork')}",
-    ),
-    WarningRule(
-        "ConduitNode",
-        "authentication",
-        AllOf(Lists("access"), Not(Has("authentication"))),
-        "is not set, and spec.access applies only to gRPC, so anyone who can reach the peer port can publish and "
-        "subscribe",
-        f"set it, or {how_to_ignore('authentication')}",
-    ),
-    _exposure(
-        "Announcer",
-        AllOf(AnyOf(_announces_over("http"), _announces_over("udp")), Not(Equals("torrents.mode", "allow"))),
-        "exposes the tracker in a cluster, so anyone who can reach it can announce any torrent",
-        "list the allowed ones in spec.torrents",
-    ),
     _anonymous_mqtt(),
     *(rule for kind in SERVICE_KINDS for rule in _custom_certificate(kind)),
 )
-"""The rules that warn about exposing a service to untrusted clients, and about custom server certificates.
-
-A Router needs no exposure rule, because it always authenticates if it is exposed. An Outfeed needs none, because
-validation rejects one that is exposed and open to everyone.
-"""
+"""The rules that warn about exposing a service to untrusted clients, and about custom server certificates."""

@@ -91,6 +91,15 @@ def test_install_notes_list_the_next_steps(release):
     notes = release("install", *without_crds(), "--dry-run=server").split("NOTES:")[1]
     for step in ("kubectl apply", "kubectl get forebay", "kubectl forebay status", "helm test it", "make image"):
         assert step in notes
+    assert "`clientNamespaces`, and its own namespace\n" in notes
+    assert "Metrics: a service's own namespace, and the namespace `monitoring`\n" in notes
+
+
+def test_install_notes_print_the_chosen_peers(release):
+    values = 'networkPolicy.clients=[],networkPolicy.metrics=[{"ipBlock":{"cidr":"192.0.2.0/24"}}]'
+    notes = release("install", *without_crds(), "--dry-run=server", "--set-json", values).split("NOTES:")[1]
+    assert "`clientNamespaces`, and Forebay's pods in its namespace\n" in notes
+    assert 'namespace, and [{"ipBlock":{"cidr":"192.0.2.0/24"}}]\n' in notes
 
 
 def test_manifests_in_the_install_notes_are_valid(apiserver, namespace, release):

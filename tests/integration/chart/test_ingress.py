@@ -1,8 +1,9 @@
-"""The values that narrow the NetworkPolicies. tests/e2e/test_locked_down_tour.py enforces the result."""
+"""The values that decide whom the NetworkPolicies admit. tests/e2e/test_locked_down_tour.py enforces the result."""
 
 import pytest
 import yaml
 
+from forebay_operator.resources.audiences import MONITORING_NAMESPACE, OWN_NAMESPACE
 from forebay_operator.settings import Settings
 from integration.chart.samples import rendered
 from support.kube.helm_chart import of_kind, render
@@ -28,10 +29,15 @@ def has_labels(peer, metadata):
     return peer["podSelector"]["matchLabels"].items() <= metadata["labels"].items()
 
 
-def test_nothing_is_narrowed_by_default():
-    assert "networkPolicy" not in settings_in(rendered("defaults"))
+def test_default_leaves_the_peers_to_the_operator_but_names_its_pods(narrowed):
+    default, chosen = (settings_in(objects)["networkPolicy"] for objects in (rendered("defaults"), narrowed))
+    assert default == {"clients": None, "metrics": None, "operator": chosen["operator"]}
+
+
+def test_health_port_of_the_operator_admits_its_namespace_and_monitoring_by_default():
     [policy] = of_kind(rendered("defaults"), "NetworkPolicy")
-    assert "from" not in policy["spec"]["ingress"][0]
+    monitoring = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": MONITORING_NAMESPACE}}}
+    assert policy["spec"]["ingress"][0]["from"] == [OWN_NAMESPACE, monitoring]
 
 
 def test_operator_gets_the_peers_and_a_selector_for_its_own_pods(narrowed):

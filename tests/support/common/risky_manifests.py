@@ -63,10 +63,8 @@ def risks(values):
 
 LIMITED = {"backlog": {"maxArticleBytes": "1GB"}}
 RANGES = {"loadBalancerSourceRanges": ["192.0.2.0/24"]}
-KEYS = {"keys": [{"id": 1, "keyFrom": {"secretRef": MAIN | {"key": "key"}}}]}
 COMPANY = {"secretRef": MAIN}
-SERVICES = [*map(manifest, ("Store", "Router")), *outfeed(), shovel("jobs", queue="done")]
-SERVICES += [manifest(kind, externalService=RANGES) for kind in ("Announcer", "ConduitNode")]
+SERVICES = [*map(manifest, ("Store", "Router", "Announcer", "ConduitNode")), *outfeed(), shovel("jobs", queue="done")]
 REPLACED = {"tls": COMPANY, "serverNames": ["mq.example.com"]}
 CASES = [
     *(([each | {"spec": each["spec"] | REPLACED}], ["tls", "serverNames"]) for each in SERVICES),
@@ -91,17 +89,7 @@ CASES = [
     ([backup(takeOverFrom="a-uid")], []),
     ([manifest("Store", mirrors=1)], ["minInSyncReplicas"]),
     ([manifest("Store", listeners={"ws": {}})], ["mqtt.backlogOverflow"]),
-    ([manifest("ConduitNode")], ["externalService"]),
-    ([manifest("ConduitNode", externalService={"type": "NodePort"})], ["externalService"]),
-    ([manifest("ConduitNode", externalService={"type": "ClusterIP"})], []),
-    ([manifest("ConduitNode", externalService=RANGES)], []),
-    ([manifest("ConduitNode", authentication=KEYS)], []),
-    ([manifest("ConduitNode", externalService=RANGES, access=[{"principal": "@forebay"}])], ["authentication"]),
-    ([manifest("ConduitNode", authentication=KEYS, access=[{"principal": "@forebay"}])], []),
-    ([manifest("ConduitNode", hostNetwork=True)], ["hostNetwork"]),
-    ([manifest("Announcer")], ["externalService"]),
-    ([manifest("Announcer", torrents={"mode": "allow"})], []),
-    ([manifest("Announcer", listeners={"http": {"enabled": False}, "udp": {"enabled": False}})], []),
+    ([manifest("ConduitNode"), manifest("Announcer")], []),
     ([anonymous()], []),
     ([anonymous(service={"type": "LoadBalancer"})], ["mqtt.anonymousUser"]),
     ([anonymous(service={"type": "LoadBalancer", **RANGES})], []),

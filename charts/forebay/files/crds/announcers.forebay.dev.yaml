@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:4a6daf6e8b79c19eaefefc275f522a4f85bd9ebbe672b299940ce8a91af2c7f8
+    forebay.dev/checksum: sha256:030fa46f13f62a7c3ea9431b9cf814846fed0afd9af8f227cc7b72eab1615cfb
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1254,7 +1254,8 @@ spec:
                   message: must have label keys, e.g. example.com/pool
                   fieldPath: .nodeSelector
               service:
-                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
+                description: Settings of the Kubernetes Service for clients. If it is exposed, the health port is on the headless
+                  Service.
                 type: object
                 properties:
                   type:
@@ -1452,7 +1453,8 @@ spec:
                   health:
                     port: 9969
               externalService:
-                description: Settings of the Kubernetes Service `NAME-announce`, which BitTorrent clients connect to.
+                description: Settings of the Kubernetes Service `NAME-announce`, which BitTorrent clients connect to. If omitted,
+                  the Service is reachable only in the cluster.
                 type: object
                 properties:
                   type:

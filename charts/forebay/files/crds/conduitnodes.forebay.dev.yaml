@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:32c72d5e700ba088dd3417b2752dd18efd43d741d68ba41564d1450431c53d52
+    forebay.dev/checksum: sha256:ba82f3877d58d52780c7b65d32c34187490d840b896a5311d1dec84c91cad369
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1244,7 +1244,8 @@ spec:
                   message: must have label keys, e.g. example.com/pool
                   fieldPath: .nodeSelector
               service:
-                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
+                description: Settings of the Kubernetes Service for clients. If it is exposed, the health port is on the headless
+                  Service.
                 type: object
                 properties:
                   type:
@@ -1481,7 +1482,7 @@ spec:
                     port: 9449
               externalService:
                 description: Settings of the per-pod Kubernetes Services `NAME-conduit-N`, which exist unless `hostNetwork`
-                  is set.
+                  is set. If omitted, they are reachable only in the cluster.
                 type: object
                 properties:
                   type:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0357079fc9b20a2b5e4b5ffbf5567063f05311167bbfc7b9704f897b001f941b
+    forebay.dev/checksum: sha256:396a39f6aebb50eb3de1490c170bab58e39921372b418811d8eb9714f1560581
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1239,7 +1239,8 @@ spec:
                   message: must have label keys, e.g. example.com/pool
                   fieldPath: .nodeSelector
               service:
-                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
+                description: Settings of the Kubernetes Service for clients. If it is exposed, the health port is on the headless
+                  Service.
                 type: object
                 properties:
                   type:

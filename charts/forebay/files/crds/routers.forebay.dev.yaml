@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:04126bf67cfb4dfdaa7505191dd3f5e247dc261c13ec30a5e4f082d46afc4901
+    forebay.dev/checksum: sha256:3098a6ad61a6ab52fcaea7359a5cf63e2054246b72831c8abff0d080dd3f4f32
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1249,7 +1249,8 @@ spec:
                   message: must have label keys, e.g. example.com/pool
                   fieldPath: .nodeSelector
               service:
-                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
+                description: Settings of the Kubernetes Service for clients. If it is exposed, the health port is on the headless
+                  Service.
                 type: object
                 properties:
                   type:
@@ -1491,7 +1492,8 @@ spec:
                 type: boolean
                 default: true
               externalService:
-                description: Settings of the Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set.
+                description: Settings of the Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set. If omitted,
+                  the Service is reachable only in the cluster.
                 type: object
                 properties:
                   type:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c92d9ae50992e91bf7e41bdc607762220d6c6f207e50acf30c4a38b3d0385fef
+    forebay.dev/checksum: sha256:d00f34ae70ec6579c18eb5b91f06ce317e134eb654f35453ce7e137e63fd27f0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1249,7 +1249,8 @@ spec:
                   message: must have label keys, e.g. example.com/pool
                   fieldPath: .nodeSelector
               service:
-                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
+                description: Settings of the Kubernetes Service for clients. If it is exposed, the health port is on the headless
+                  Service.
                 type: object
                 properties:
                   type:

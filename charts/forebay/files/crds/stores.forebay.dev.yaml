@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:afed5eadb7c23c4587a67693670b7e862ba6c95742df8002d12ac2bc4e99e904
+    forebay.dev/checksum: sha256:44245901e52d09894d0c6fb5f97046d8b91467f04dce0f9e24546b031daf85e2
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1253,7 +1253,8 @@ spec:
                   message: must have label keys, e.g. example.com/pool
                   fieldPath: .nodeSelector
               service:
-                description: Settings of the Kubernetes Service that exposes the gRPC and health ports.
+                description: Settings of the Kubernetes Service for clients. If it is exposed, the health port is on the headless
+                  Service.
                 type: object
                 properties:
                   type:

@@ -292,7 +292,10 @@ class AnnouncerSpec(ServiceSpec):
     listeners: AnnouncerListeners = AnnouncerListeners()
     """Network listeners."""
     external_service: ServiceOptions | None = None
-    """Settings of the Kubernetes Service `NAME-announce`, which BitTorrent clients connect to."""
+    """Settings of the Kubernetes Service `NAME-announce`, which BitTorrent clients connect to.
+
+    If omitted, the Service is reachable only in the cluster.
+    """
     tls: ServerTls | None = None
     """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
     If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""

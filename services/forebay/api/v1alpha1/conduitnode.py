@@ -359,7 +359,10 @@ class ConduitNodeSpec(ServiceSpec):
     listeners: ConduitListeners = ConduitListeners()
     """Network listeners."""
     external_service: ServiceOptions | None = None
-    """Settings of the per-pod Kubernetes Services `NAME-conduit-N`, which exist unless `hostNetwork` is set."""
+    """Settings of the per-pod Kubernetes Services `NAME-conduit-N`, which exist unless `hostNetwork` is set.
+
+    If omitted, they are reachable only in the cluster.
+    """
     peers: Annotated[Items[PeerAddress], Field(max_length=256)] = ()
     """Addresses of peers to contact directly, in addition to this resource's pods and the multicast group.
 

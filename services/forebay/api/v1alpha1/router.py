@@ -221,7 +221,10 @@ class RouterSpec(ServiceSpec):
     unix_socket: Flag = True
     """Whether processes on the router's machine or in its pod are offered a Unix socket, which is faster than gRPC."""
     external_service: ServiceOptions | None = None
-    """Settings of the Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set."""
+    """Settings of the Kubernetes Service `NAME-links`, which exists if `listeners.udp` is set.
+
+    If omitted, the Service is reachable only in the cluster.
+    """
     tls: ServerTls | None = None
     """Custom certificate for the gRPC server and outgoing links.
 

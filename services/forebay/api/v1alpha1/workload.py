@@ -273,7 +273,7 @@ class ServiceSpec(Model):
     pod: PodOptions | None = None
     """Metadata, placement and identity of the pods in a cluster. A change restarts them."""
     service: ServiceOptions | None = None
-    """Settings of the Kubernetes Service that exposes the gRPC and health ports."""
+    """Settings of the Kubernetes Service for clients. If it is exposed, the health port is on the headless Service."""
     client_namespaces: ClientNamespaces | None = None
     """Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of the client's Secret.
 

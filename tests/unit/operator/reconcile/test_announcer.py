@@ -51,7 +51,7 @@ async def test_announcer_and_forwarders_become_ready_without_a_spill(without_spi
         "Forwarder",
         "Forwarder",
     ]
-    assert without_spill.kube.get(SERVICE, CLIENTS)["spec"]["externalTrafficPolicy"] == "Local"
+    assert without_spill.kube.get(SERVICE, CLIENTS)["spec"]["type"] == "ClusterIP"
 
 
 async def test_announcer_becomes_ready_and_is_listed_by_its_spill(with_spill):
@@ -205,4 +205,19 @@ async def test_a_listener_on_loopback_is_reported_until_it_is_changed():
     assert ("swarm", "LoopbackListener") in harness.kube.events()
     harness.apply(announcer(listeners={"udp": {"address": "::"}}))
     await harness.settle()
+    assert harness.condition(ANNOUNCER, "swarm", "Degraded")[0] == "False"
+
+
+async def test_load_balancer_is_suspended_until_the_manifest_states_a_type():
+    harness = OperatorHarness()
+    harness.apply(announcer(externalService={}))
+    await harness.settle()
+    harness.apply(announcer(externalService=None))
+    await harness.settle()
+    kept = harness.kube.get(SERVICE, CLIENTS)["spec"]
+    assert (kept["type"], kept["selector"]["forebay.dev/load-balancer"]) == ("LoadBalancer", "suspended")
+    assert harness.condition(ANNOUNCER, "swarm", "Degraded") == ("True", "LoadBalancerSuspended")
+    harness.apply(announcer(externalService={"type": "ClusterIP"}))
+    await harness.settle()
+    assert harness.kube.get(SERVICE, CLIENTS)["spec"]["type"] == "ClusterIP"
     assert harness.condition(ANNOUNCER, "swarm", "Degraded")[0] == "False"

@@ -87,12 +87,12 @@ def test_built_object_round_trips_through_json(built):
 
 
 def test_built_object_omits_empty_fields(built):
-    """Applying an empty field would take it from its other manager. Only an empty namespaceSelector is meaningful."""
+    """Applying an empty field would take it from its other manager. Only an empty selector is meaningful."""
     allowed = ([], {}, None)
     found = [
         (key, item) for each in walk(built) if isinstance(each, dict) for key, item in each.items() if item in allowed
     ]
-    assert [pair for pair in found if pair != ("namespaceSelector", {})] == []
+    assert [pair for pair in found if pair not in (("namespaceSelector", {}), ("podSelector", {}))] == []
 
 
 def test_every_port_specifies_its_protocol(built):

@@ -2,8 +2,7 @@ import pytest
 
 from forebay_operator.resources import announcer_leftovers
 from support.kube.operator_objects import announcer, container, find_one, objects_of_announcer, pod_spec, settings
-
-ANY_NAMESPACE = {"namespaceSelector": {}}
+from support.kube.policy_peers import DEFAULT_MONITORS, OWN_NAMESPACE
 
 
 def listening(**listeners):
@@ -35,7 +34,7 @@ def test_announcer_pod_runs_the_serve_announcer_command():
 
 
 def test_announce_service_exposes_tcp_and_udp_and_preserves_client_addresses():
-    built = find_one(objects_of_announcer(), "Service", "swarm-announce")["spec"]
+    built = find_one(objects_of_announcer(announcer(externalService={})), "Service", "swarm-announce")["spec"]
     assert (built["type"], built["externalTrafficPolicy"]) == ("LoadBalancer", "Local")
     assert built["ipFamilyPolicy"] == "PreferDualStack"
     assert ports({"spec": built}) == {"http": (6969, "TCP"), "udp": (6969, "UDP")}
@@ -48,12 +47,12 @@ def test_announcer_grpc_and_health_ports_are_cluster_internal():
     assert ports(built) == {"grpc": (7969, "TCP"), "health": (9969, "TCP")}
 
 
-def test_network_policy_opens_announce_ports_to_all_and_grpc_only_to_pods():
-    assert find_one(objects_of_announcer(), "NetworkPolicy")["spec"]["ingress"] == [
-        {"ports": [{"port": 7969, "protocol": "TCP"}], "from": [ANY_NAMESPACE]},
+def test_network_policy_opens_exposed_announce_ports_to_all_and_grpc_only_to_the_namespace():
+    assert find_one(objects_of_announcer(announcer(externalService={})), "NetworkPolicy")["spec"]["ingress"] == [
+        {"ports": [{"port": 7969, "protocol": "TCP"}], "from": [OWN_NAMESPACE]},
         {"ports": [{"port": 6969, "protocol": "TCP"}]},
         {"ports": [{"port": 6969, "protocol": "UDP"}]},
-        {"ports": [{"port": 9969, "protocol": "TCP"}]},
+        {"ports": [{"port": 9969, "protocol": "TCP"}], "from": DEFAULT_MONITORS},
     ]
 
 

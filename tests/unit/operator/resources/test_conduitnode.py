@@ -10,9 +10,9 @@ from support.kube.operator_objects import (
     pod_spec,
     settings,
 )
+from support.kube.policy_peers import DEFAULT_MONITORS, OWN_NAMESPACE
 
 KEYED = {"keys": [{"id": 1, "keyFrom": {"secretRef": {"name": "keys", "key": "old"}}}]}
-ANY_NAMESPACE = {"namespaceSelector": {}}
 
 
 def ports(service):
@@ -58,7 +58,7 @@ def test_conduitnode_pods_have_stable_names_and_no_persistent_volumes():
 
 
 def test_each_conduitnode_pod_has_a_load_balancer_service_for_external_peers():
-    objects = objects_of_conduitnode(conduitnode_with_listeners())
+    objects = objects_of_conduitnode(conduitnode_with_listeners(externalService={}))
     for pod in ("0", "1"):
         built = find_one(objects, "Service", f"press-conduit-{pod}")
         assert ports(built) == {"udp": (7448, "UDP"), "tcp": (7448, "TCP")}
@@ -72,14 +72,14 @@ def test_each_conduitnode_pod_has_a_load_balancer_service_for_external_peers():
     assert ports(find_one(objects, "Service", "press-conduitnode")) == {"grpc": (7449, "TCP"), "health": (9449, "TCP")}
 
 
-def test_network_policy_opens_peer_and_multicast_ports_to_all_and_grpc_only_to_pods():
-    objects = objects_of_conduitnode(conduitnode_with_listeners())
+def test_network_policy_opens_only_the_exposed_peer_ports_to_all():
+    objects = objects_of_conduitnode(conduitnode_with_listeners(externalService={}))
     assert find_one(objects, "NetworkPolicy")["spec"]["ingress"] == [
-        {"ports": [{"port": 7449, "protocol": "TCP"}], "from": [ANY_NAMESPACE]},
+        {"ports": [{"port": 7449, "protocol": "TCP"}], "from": [OWN_NAMESPACE]},
         {"ports": [{"port": 7448, "protocol": "UDP"}]},
         {"ports": [{"port": 7448, "protocol": "TCP"}]},
-        {"ports": [{"port": 7447, "protocol": "UDP"}]},
-        {"ports": [{"port": 9449, "protocol": "TCP"}]},
+        {"ports": [{"port": 7447, "protocol": "UDP"}], "from": [OWN_NAMESPACE]},
+        {"ports": [{"port": 9449, "protocol": "TCP"}], "from": DEFAULT_MONITORS},
     ]
 
 

@@ -11,6 +11,7 @@ from support.kube.operator_objects import (
     pod_spec,
     settings,
 )
+from support.kube.policy_peers import DEFAULT_MONITORS, OWN_NAMESPACE
 
 FOREBAY_LABELS = {"app.kubernetes.io/part-of": "forebay", "app.kubernetes.io/managed-by": "forebay-operator"}
 
@@ -154,9 +155,9 @@ def test_headless_service_publishes_pods_before_they_are_ready():
 def test_unprotected_nntp_port_admits_only_forebay_pods_in_the_namespace():
     rules = find_one(objects_of_outfeed(outfeed_with_nntp()), "NetworkPolicy")["spec"]["ingress"]
     assert [rule.get("from") for rule in rules] == [
-        [{"namespaceSelector": {}}],
+        [OWN_NAMESPACE],
         [{"podSelector": {"matchLabels": FOREBAY_LABELS}}],
-        None,
+        DEFAULT_MONITORS,
     ]
 
 
@@ -167,9 +168,9 @@ BLOCKS = [{"ipBlock": {"cidr": "192.0.2.7/32"}}, {"ipBlock": {"cidr": "2001:db8:
 @pytest.mark.parametrize(
     ("nntp", "service_type", "callers", "traffic_policy"),
     [
-        ({"users": USERS}, "ClusterIP", [{"namespaceSelector": {}}], None),
+        ({"users": USERS}, "ClusterIP", [OWN_NAMESPACE], None),
         ({"users": USERS}, "LoadBalancer", None, None),
-        ({"allow": ["192.0.2.7", "2001:db8::1/32"]}, "ClusterIP", [{"namespaceSelector": {}}, *BLOCKS], None),
+        ({"allow": ["192.0.2.7", "2001:db8::1/32"]}, "ClusterIP", [OWN_NAMESPACE, *BLOCKS], None),
         ({"allow": ["192.0.2.7", "2001:db8::1/32"]}, "NodePort", [{"namespaceSelector": {}}, *BLOCKS], "Local"),
     ],
 )

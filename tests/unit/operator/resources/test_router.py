@@ -10,8 +10,7 @@ from support.kube.operator_objects import (
     router,
     settings,
 )
-
-ANY_NAMESPACE = {"namespaceSelector": {}}
+from support.kube.policy_peers import DEFAULT_MONITORS, OWN_NAMESPACE
 
 
 def ports(service):
@@ -60,17 +59,17 @@ def test_router_has_no_persistent_volume():
     assert mounts == {"config": True, "tls": True, "data": False, "tmp": False}
 
 
-def test_router_grpc_port_is_open_to_pods_in_all_namespaces():
+def test_router_grpc_port_is_open_to_its_namespace():
     objects = objects_of_router()
     assert ports(find_one(objects, "Service", "chat-router")) == {"grpc": (7720, "TCP"), "health": (9720, "TCP")}
     assert find_one(objects, "NetworkPolicy")["spec"]["ingress"] == [
-        {"ports": [{"port": 7720, "protocol": "TCP"}], "from": [ANY_NAMESPACE]},
-        {"ports": [{"port": 9720, "protocol": "TCP"}]},
+        {"ports": [{"port": 7720, "protocol": "TCP"}], "from": [OWN_NAMESPACE]},
+        {"ports": [{"port": 9720, "protocol": "TCP"}], "from": DEFAULT_MONITORS},
     ]
 
 
 def test_udp_listener_gets_its_own_load_balancer_service():
-    objects = objects_of_router(listening_router())
+    objects = objects_of_router(listening_router(externalService={}))
     built = find_one(objects, "Service", "chat-links")
     assert ports(built) == {"udp": (7720, "UDP")}
     assert (built["spec"]["type"], built["spec"]["externalTrafficPolicy"]) == ("LoadBalancer", "Local")
@@ -126,4 +125,4 @@ def test_the_tcp_listener_is_reachable_like_the_grpc_listener():
     callers = {
         rule["ports"][0]["port"]: rule.get("from") for rule in find_one(objects, "NetworkPolicy")["spec"]["ingress"]
     }
-    assert callers[7730] == callers[7720] == [ANY_NAMESPACE]
+    assert callers[7730] == callers[7720] == [OWN_NAMESPACE]

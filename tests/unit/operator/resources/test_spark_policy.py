@@ -5,6 +5,7 @@ import pytest
 from forebay_operator.resources import spark_application, spark_policy
 from support.kube.compaction_objects import compaction, spark_run, spark_settings
 from support.kube.operator_objects import settings
+from support.kube.policy_peers import DEFAULT_MONITORS
 
 UI = {"spark.ui.enabled": "true"}
 EXPORTER = "-Xss2m -javaagent:/opt/jmx_prometheus_javaagent-1.0.jar="
@@ -50,16 +51,18 @@ def test_spill_compaction_admits_only_its_own_pods():
     ],
 )
 def test_configured_ui_and_metrics_ports_stay_reachable(conf, ports):
-    assert open_ports(sparkConf=conf) == dict.fromkeys(ports)
+    assert open_ports(sparkConf=conf) == dict.fromkeys(ports, DEFAULT_MONITORS)
 
 
 def test_port_in_the_pods_scrape_annotation_stays_reachable():
-    assert open_ports(pod={"annotations": {"prometheus.io/port": "8090"}}) == {8090: None}
+    assert open_ports(pod={"annotations": {"prometheus.io/port": "8090"}}) == {8090: DEFAULT_MONITORS}
 
 
 @pytest.mark.parametrize("variable", ["JDK_JAVA_OPTIONS", "JAVA_TOOL_OPTIONS"])
 def test_port_in_the_java_options_of_the_pods_environment_stays_reachable(variable):
-    assert open_ports(pod={"env": [{"name": variable, "value": f"{EXPORTER}8090:/etc/jmx.yaml"}]}) == {8090: None}
+    assert open_ports(pod={"env": [{"name": variable, "value": f"{EXPORTER}8090:/etc/jmx.yaml"}]}) == {
+        8090: DEFAULT_MONITORS
+    }
 
 
 def test_ui_of_a_run_with_credentials_for_a_service_stays_closed():

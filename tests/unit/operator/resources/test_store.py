@@ -1,8 +1,7 @@
 import pytest
 
 from support.kube.operator_objects import container, find_one, objects_of_store, pod_spec, settings, store
-
-ANY_NAMESPACE = {"namespaceSelector": {}}
+from support.kube.policy_peers import DEFAULT_MONITORS, OWN_NAMESPACE
 
 
 def test_store_builds_the_expected_kubernetes_objects():
@@ -47,10 +46,10 @@ def test_store_volume_has_the_specified_size_and_is_retained_on_deletion():
     assert spec["persistentVolumeClaimRetentionPolicy"]["whenDeleted"] == "Retain"
 
 
-def test_store_network_policy_opens_grpc_to_pods_and_health_to_all():
+def test_store_network_policy_opens_grpc_to_its_namespace_and_health_also_to_monitoring():
     assert find_one(objects_of_store(), "NetworkPolicy")["spec"]["ingress"] == [
-        {"ports": [{"port": 7672, "protocol": "TCP"}], "from": [ANY_NAMESPACE]},
-        {"ports": [{"port": 9672, "protocol": "TCP"}]},
+        {"ports": [{"port": 7672, "protocol": "TCP"}], "from": [OWN_NAMESPACE]},
+        {"ports": [{"port": 9672, "protocol": "TCP"}], "from": DEFAULT_MONITORS},
     ]
 
 
@@ -139,7 +138,7 @@ def test_only_enabled_listeners_get_ports(spec, ports):
 
 
 @pytest.mark.parametrize(
-    ("kind", "callers", "policy"), [("ClusterIP", [ANY_NAMESPACE], None), ("LoadBalancer", None, "Local")]
+    ("kind", "callers", "policy"), [("ClusterIP", [OWN_NAMESPACE], None), ("LoadBalancer", None, "Local")]
 )
 def test_amqp_follows_the_service_type_while_the_relay_admits_only_the_stores_pods(kind, callers, policy):
     objects = objects_of_store(store(listeners={"amqp": {}}, mirrors=1, service={"type": kind}))
@@ -157,7 +156,7 @@ def test_external_service_and_policy_expose_only_the_chosen_listeners(chosen, po
     assert (inside["type"], {each["port"] for each in inside["ports"]}) == ("ClusterIP", {7672, 5672, 1883, 8883, 9672})
     assert (outside["type"], {each["port"] for each in outside["ports"]}) == ("LoadBalancer", ports)
     rules = find_one(objects, "NetworkPolicy")["spec"]["ingress"]
-    assert {rule["ports"][0]["port"] for rule in rules if "from" not in rule} == {*ports, 9672}
+    assert {rule["ports"][0]["port"] for rule in rules if "from" not in rule} == ports
 
 
 @pytest.mark.parametrize(

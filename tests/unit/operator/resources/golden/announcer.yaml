@@ -114,16 +114,28 @@ spec:
     - port: 7969
       protocol: TCP
     from:
-    - namespaceSelector: {}
+    - podSelector: {}
   - ports:
     - port: 6969
       protocol: TCP
+    from:
+    - podSelector: {}
   - ports:
     - port: 6969
       protocol: UDP
+    from:
+    - podSelector: {}
   - ports:
     - port: 9969
       protocol: TCP
+    from:
+    - podSelector: {}
+    - namespaceSelector:
+        matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+          - monitoring
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -174,9 +186,6 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
-  persistentVolumeClaimRetentionPolicy:
-    whenDeleted: Retain
-    whenScaled: Retain
   selector:
     matchLabels:
       app.kubernetes.io/name: announcer
@@ -296,6 +305,9 @@ spec:
       enableServiceLinks: false
       serviceAccountName: swarm-announcer
       terminationGracePeriodSeconds: 45
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
   volumeClaimTemplates:
   - metadata:
       name: data
@@ -353,7 +365,7 @@ metadata:
     uid: 7d3f1e52-6f0a-4c1b-9a57-0f6c2b9d4e11
     controller: true
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: announcer
     app.kubernetes.io/part-of: forebay
@@ -368,5 +380,4 @@ spec:
     port: 6969
     protocol: UDP
     targetPort: udp
-  externalTrafficPolicy: Local
   ipFamilyPolicy: PreferDualStack

@@ -1,4 +1,3 @@
----
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -115,19 +114,33 @@ spec:
     - port: 7449
       protocol: TCP
     from:
-    - namespaceSelector: {}
+    - podSelector: {}
   - ports:
     - port: 7448
       protocol: UDP
+    from:
+    - podSelector: {}
   - ports:
     - port: 7448
       protocol: TCP
+    from:
+    - podSelector: {}
   - ports:
     - port: 7447
       protocol: UDP
+    from:
+    - podSelector: {}
   - ports:
     - port: 9449
       protocol: TCP
+    from:
+    - podSelector: {}
+    - namespaceSelector:
+        matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+          - monitoring
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -352,7 +365,7 @@ metadata:
     uid: 7d3f1e52-6f0a-4c1b-9a57-0f6c2b9d4e11
     controller: true
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: conduitnode
     app.kubernetes.io/part-of: forebay
@@ -368,7 +381,6 @@ spec:
     protocol: TCP
     targetPort: tcp
     appProtocol: tcp
-  externalTrafficPolicy: Local
   ipFamilyPolicy: PreferDualStack
 ---
 apiVersion: v1
@@ -389,7 +401,7 @@ metadata:
     uid: 7d3f1e52-6f0a-4c1b-9a57-0f6c2b9d4e11
     controller: true
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: conduitnode
     app.kubernetes.io/part-of: forebay
@@ -405,5 +417,4 @@ spec:
     protocol: TCP
     targetPort: tcp
     appProtocol: tcp
-  externalTrafficPolicy: Local
   ipFamilyPolicy: PreferDualStack

@@ -119,7 +119,7 @@ spec:
     - port: 7119
       protocol: TCP
     from:
-    - namespaceSelector: {}
+    - podSelector: {}
   - ports:
     - port: 1119
       protocol: TCP
@@ -131,6 +131,14 @@ spec:
   - ports:
     - port: 9119
       protocol: TCP
+    from:
+    - podSelector: {}
+    - namespaceSelector:
+        matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+          - monitoring
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -181,9 +189,6 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
-  persistentVolumeClaimRetentionPolicy:
-    whenDeleted: Retain
-    whenScaled: Retain
   selector:
     matchLabels:
       app.kubernetes.io/name: outfeed
@@ -295,6 +300,9 @@ spec:
       enableServiceLinks: false
       serviceAccountName: hub-outfeed
       terminationGracePeriodSeconds: 45
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
   volumeClaimTemplates:
   - metadata:
       name: data

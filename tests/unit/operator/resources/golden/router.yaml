@@ -1,4 +1,3 @@
----
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -115,13 +114,23 @@ spec:
     - port: 7720
       protocol: TCP
     from:
-    - namespaceSelector: {}
+    - podSelector: {}
   - ports:
     - port: 7720
       protocol: UDP
+    from:
+    - podSelector: {}
   - ports:
     - port: 9720
       protocol: TCP
+    from:
+    - podSelector: {}
+    - namespaceSelector:
+        matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+          - monitoring
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -340,7 +349,7 @@ metadata:
     uid: 7d3f1e52-6f0a-4c1b-9a57-0f6c2b9d4e11
     controller: true
 spec:
-  type: LoadBalancer
+  type: ClusterIP
   selector:
     app.kubernetes.io/name: router
     app.kubernetes.io/part-of: forebay
@@ -350,5 +359,4 @@ spec:
     port: 7720
     protocol: UDP
     targetPort: udp
-  externalTrafficPolicy: Local
   ipFamilyPolicy: PreferDualStack

@@ -114,10 +114,18 @@ spec:
     - port: 7672
       protocol: TCP
     from:
-    - namespaceSelector: {}
+    - podSelector: {}
   - ports:
     - port: 9672
       protocol: TCP
+    from:
+    - podSelector: {}
+    - namespaceSelector:
+        matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: In
+          values:
+          - monitoring
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -168,9 +176,6 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
-  persistentVolumeClaimRetentionPolicy:
-    whenDeleted: Retain
-    whenScaled: Retain
   selector:
     matchLabels:
       app.kubernetes.io/name: store
@@ -276,38 +281,102 @@ spec:
       - name: config-parts
         projected:
           sources:
-          - secret: {name: shop-store-config-0, optional: true}
-          - secret: {name: shop-store-config-1, optional: true}
-          - secret: {name: shop-store-config-2, optional: true}
-          - secret: {name: shop-store-config-3, optional: true}
-          - secret: {name: shop-store-config-4, optional: true}
-          - secret: {name: shop-store-config-5, optional: true}
-          - secret: {name: shop-store-config-6, optional: true}
-          - secret: {name: shop-store-config-7, optional: true}
-          - secret: {name: shop-store-config-8, optional: true}
-          - secret: {name: shop-store-config-9, optional: true}
-          - secret: {name: shop-store-config-10, optional: true}
-          - secret: {name: shop-store-config-11, optional: true}
-          - secret: {name: shop-store-config-12, optional: true}
-          - secret: {name: shop-store-config-13, optional: true}
-          - secret: {name: shop-store-config-14, optional: true}
-          - secret: {name: shop-store-config-15, optional: true}
-          - secret: {name: shop-store-config-16, optional: true}
-          - secret: {name: shop-store-config-17, optional: true}
-          - secret: {name: shop-store-config-18, optional: true}
-          - secret: {name: shop-store-config-19, optional: true}
-          - secret: {name: shop-store-config-20, optional: true}
-          - secret: {name: shop-store-config-21, optional: true}
-          - secret: {name: shop-store-config-22, optional: true}
-          - secret: {name: shop-store-config-23, optional: true}
-          - secret: {name: shop-store-config-24, optional: true}
-          - secret: {name: shop-store-config-25, optional: true}
-          - secret: {name: shop-store-config-26, optional: true}
-          - secret: {name: shop-store-config-27, optional: true}
-          - secret: {name: shop-store-config-28, optional: true}
-          - secret: {name: shop-store-config-29, optional: true}
-          - secret: {name: shop-store-config-30, optional: true}
-          - secret: {name: shop-store-config-31, optional: true}
+          - secret:
+              name: shop-store-config-0
+              optional: true
+          - secret:
+              name: shop-store-config-1
+              optional: true
+          - secret:
+              name: shop-store-config-2
+              optional: true
+          - secret:
+              name: shop-store-config-3
+              optional: true
+          - secret:
+              name: shop-store-config-4
+              optional: true
+          - secret:
+              name: shop-store-config-5
+              optional: true
+          - secret:
+              name: shop-store-config-6
+              optional: true
+          - secret:
+              name: shop-store-config-7
+              optional: true
+          - secret:
+              name: shop-store-config-8
+              optional: true
+          - secret:
+              name: shop-store-config-9
+              optional: true
+          - secret:
+              name: shop-store-config-10
+              optional: true
+          - secret:
+              name: shop-store-config-11
+              optional: true
+          - secret:
+              name: shop-store-config-12
+              optional: true
+          - secret:
+              name: shop-store-config-13
+              optional: true
+          - secret:
+              name: shop-store-config-14
+              optional: true
+          - secret:
+              name: shop-store-config-15
+              optional: true
+          - secret:
+              name: shop-store-config-16
+              optional: true
+          - secret:
+              name: shop-store-config-17
+              optional: true
+          - secret:
+              name: shop-store-config-18
+              optional: true
+          - secret:
+              name: shop-store-config-19
+              optional: true
+          - secret:
+              name: shop-store-config-20
+              optional: true
+          - secret:
+              name: shop-store-config-21
+              optional: true
+          - secret:
+              name: shop-store-config-22
+              optional: true
+          - secret:
+              name: shop-store-config-23
+              optional: true
+          - secret:
+              name: shop-store-config-24
+              optional: true
+          - secret:
+              name: shop-store-config-25
+              optional: true
+          - secret:
+              name: shop-store-config-26
+              optional: true
+          - secret:
+              name: shop-store-config-27
+              optional: true
+          - secret:
+              name: shop-store-config-28
+              optional: true
+          - secret:
+              name: shop-store-config-29
+              optional: true
+          - secret:
+              name: shop-store-config-30
+              optional: true
+          - secret:
+              name: shop-store-config-31
+              optional: true
           defaultMode: 288
       - name: tmp
         emptyDir:
@@ -324,6 +393,9 @@ spec:
       enableServiceLinks: false
       serviceAccountName: shop-store
       terminationGracePeriodSeconds: 45
+  persistentVolumeClaimRetentionPolicy:
+    whenDeleted: Retain
+    whenScaled: Retain
   volumeClaimTemplates:
   - metadata:
       name: data
