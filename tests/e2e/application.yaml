@@ -27,7 +27,7 @@ apiVersion: forebay.dev/v1alpha1
 kind: Spill
 metadata: {name: backlogs, namespace: forebay-e2e-platform}
 spec:
-  managed: {memory: 64MiB, storage: 1GiB, tls: true}
+  managed: {memory: 64MiB, storage: 1GiB}
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: Store

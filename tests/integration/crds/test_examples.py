@@ -149,5 +149,3 @@ def test_access_overlay_adds_rules_to_the_tour_and_survives_its_next_apply(apise
     spec = yaml.safe_load(apiserver.admin.kubectl("get", "store", "shop", *options, "-o", "yaml"))["spec"]
     assert [rule["principal"] for rule in spec["access"]] == ["@forebay", "@clients"]
     assert spec["memory"]["limit"] == "256MiB"
-    spill = yaml.safe_load(apiserver.admin.kubectl("get", "spill", "backlogs", *options, "-o", "yaml"))
-    assert spill["spec"]["managed"] == {"memory": "64MiB", "storage": "1GiB", "tls": True}

@@ -52,9 +52,7 @@ async def deliver_backlog(cluster, articles):
 
 
 async def test_backlog_survives_a_renewal_which_restarts_nothing(cluster):
-    spill, outfeed = outfeed_with_spill()
-    spill["spec"]["managed"]["tls"] = True
-    await cluster.apply(spill, outfeed, peerfeed("east", pause=True))
+    await cluster.apply(*outfeed_with_spill(), peerfeed("east", pause=True))
     await cluster.until_ready()
     articles = {await offer_one(cluster) for _ in range(3)}
     with pytest.raises(ConnectionRefusedError):
@@ -72,7 +70,9 @@ async def test_backlog_survives_a_renewal_which_restarts_nothing(cluster):
 @pytest.mark.long("restarts of all four services and their server, in real time")
 async def test_turning_tls_on_and_replacing_the_ca_keep_the_backlogs(cluster):
     others = (make(spillRef=MAIN) for make in (router_manifest, conduitnode_manifest, announcer_manifest))
-    await cluster.apply(*outfeed_with_spill(), *others, peerfeed("east", pause=True))
+    spill, outfeed = outfeed_with_spill()
+    spill["spec"]["managed"]["tls"] = False
+    await cluster.apply(spill, outfeed, *others, peerfeed("east", pause=True))
     await cluster.until_ready(within=240)
     articles = {await offer_one(cluster) for _ in range(3)}
     # Unlike the articles, these exist only in the Spill.
@@ -80,7 +80,7 @@ async def test_turning_tls_on_and_replacing_the_ca_keep_the_backlogs(cluster):
         await client.create_subscription("archive", "/plant/**")
         publisher = await attachment.publisher("/plant/oven")
         await publisher.deliver(SAMPLES, durable=True)
-    await cluster.edit("Spill", "main", managed={"tls": True})
+    await cluster.edit("Spill", "main", managed={"tls": None})  # as for a Spill of a release whose default was false
     await cluster.until_ready(within=480)
     with pytest.raises(ConnectionRefusedError):
         await asyncio.open_connection(await valkey_host(cluster), 6379)

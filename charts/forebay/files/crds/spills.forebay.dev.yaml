@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c82d8cea676d6b0f76b4b4245d201f341040036ed3934bcde38c4e7801adc0ea
+    forebay.dev/checksum: sha256:f85cb34dbfae06f8168c91979a4597ea30500b31acaad075a85a51bbc7aafe22
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1320,7 +1320,7 @@ spec:
                   tls:
                     description: 'Whether services and jobs connect with TLS in Kubernetes, where the operator issues the
                       certificate. A change restarts the server and its services, in an order that keeps the backlogs. Default:
-                      false.'
+                      true.'
                     type: boolean
                 x-kubernetes-validations:
                 - rule: '!self.?pod.?resources.?requests.?memory.hasValue() && !self.?pod.?resources.?limits.?memory.hasValue()'

@@ -117,7 +117,8 @@ class SpillReconciler:
         views = [view for pods in self._views(names.namespace, names.name).values() for view in pods]
         step = await transport_step(context, spill, found, spill_outage(observed.spill, views))
         if step.awaited:
-            observed.switch = ResourceIssue("SwitchingTls", f"spec.managed.tls has changed; waiting for {step.awaited}")
+            message = f"TLS is being switched to match spec.managed.tls (default true); waiting for {step.awaited}"
+            observed.switch = ResourceIssue("SwitchingTls", message)
         certificates = await self._certificates(names, found, depth) if Transport.TLS in step.served else None
         await context.secrets.put(valkey_secret(spill, password, step.advertised, certificates), found)
         objects = valkey_objects(spill, digest(password), context.settings, step.served)

@@ -53,7 +53,7 @@ async def transport_step(context: ReconcileContext, spill: Spill, secret: Body |
 
     `secret` is the server's Secret, if it exists. `outage` says why a service cannot reach the server, or is empty.
     """
-    wants_tls = spill.spec.managed is not None and spill.spec.managed.tls
+    wants_tls = spill.spec.managed is not None and spill.spec.managed.tls is not False
     wanted, former = (Transport.TLS, Transport.PLAIN) if wants_tls else (Transport.PLAIN, Transport.TLS)
     texts = secret_texts(secret or {})
     if not (wants_tls or CHAIN in texts):

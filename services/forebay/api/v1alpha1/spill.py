@@ -99,7 +99,7 @@ class ManagedSpill(VolumeOptions):
     tls: Flag | None = None
     """Whether services and jobs connect with TLS in Kubernetes, where the operator issues the certificate.
 
-    A change restarts the server and its services, in an order that keeps the backlogs. Default: false.
+    A change restarts the server and its services, in an order that keeps the backlogs. Default: true.
     """
 
     @property

@@ -34,8 +34,8 @@ async def replace_pod(harness, name):
 
 @pytest.fixture
 async def switching(harness):
-    await applied(harness, spill(managed={}), outfeed())
-    await applied(harness, spill(managed={"tls": True}))
+    await applied(harness, spill(managed={"tls": False}), outfeed())
+    await applied(harness, spill(managed={"tls": None}))
     return harness
 
 
@@ -81,7 +81,7 @@ async def test_service_trusts_each_certificate_in_advance_and_nothing_restarts(h
     def workloads():
         return [harness.kube.get(STATEFUL_SET, name)["spec"] for name in ("main-valkey", "hub-outfeed")]
 
-    await applied(harness, spill(managed={"tls": True}), outfeed())
+    await applied(harness, spill(managed={}), outfeed())
     before, issuers = workloads(), set()
     for days in (61, 2400, 2, 61, 61):
         trusted = x509.load_pem_x509_certificates(address(harness).options.ssl_ca_data.encode())
@@ -100,13 +100,13 @@ async def test_service_trusts_each_certificate_in_advance_and_nothing_restarts(h
 @pytest.mark.slow
 async def test_both_containers_get_the_amounts_that_a_quota_may_require():
     harness = OperatorHarness(valkey={"resources": {"requests": {"cpu": "200m"}, "limits": {"cpu": "1"}}})
-    await applied(harness, spill(managed={"tls": True}))
+    await applied(harness, spill(managed={}))
     pod = harness.kube.get(POD, "main-valkey-0")
     resources = [each["resources"] for each in pod["spec"]["containers"]]
     assert [(each["requests"]["cpu"], each["limits"].get("cpu")) for each in resources] == [("200m", "1")] * 2
 
 
 async def test_server_behind_tls_listens_only_on_loopback(harness):
-    await applied(harness, spill(managed={"tls": True}))
+    await applied(harness, spill(managed={}))
     server, _ = harness.kube.get(POD, "main-valkey-0")["spec"]["containers"]
     assert server["command"][-2:] == ["--bind", "127.0.0.1"]
