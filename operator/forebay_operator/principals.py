@@ -1,6 +1,7 @@
 """The DNS names in server and client certificates."""
 
 from collections.abc import Sequence
+from secrets import token_hex
 
 from forebay.api.access.principals import client_principal, resource_principal
 from forebay.api.v1alpha1 import StoreUser
@@ -41,9 +42,14 @@ def client_names(client: str, namespace: str) -> tuple[str, ...]:
     return (client_principal(client, namespace),)
 
 
-def user_name(user: StoreUser) -> str:
-    """Return a StoreUser's principal. It contains the UID, so that deleting the user revokes its certificate."""
-    return f"{user.metadata.uid}.{user.metadata.namespace}{USER_DOMAIN}"
+def new_user_name(user: StoreUser) -> str:
+    """Return the principal for a new Secret of a StoreUser. It is unique, so it revokes the earlier certificates."""
+    return f"{token_hex(8)}.{user.metadata.uid}{user_domain(user)}"
+
+
+def user_domain(user: StoreUser) -> str:
+    """Return the suffix of the principals of the StoreUsers in this user's namespace."""
+    return f".{user.metadata.namespace}{USER_DOMAIN}"
 
 
 def shovel_names(shovel: str, namespace: str) -> tuple[str, ...]:

@@ -85,61 +85,31 @@ validations:
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.anonymousUser: is set while MQTT is exposed,
     so anyone who can reach the Service can log in; remove it, set the Service''s loadBalancerSourceRanges, or add the annotation
     `forebay.dev/ignore-warnings: spec.mqtt.anonymousUser`"'
-- expression: request.kind.kind != "Outfeed" || "spec.tls" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
-    && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && !(has(variables.spec.access) &&
-    variables.spec.access.exists(item, true)))
-  messageExpression: '"Outfeed/" + string(object.metadata.name) + ": spec.tls: is set without spec.access, so every certificate
-    of its CA may call every method; set spec.tls.trustClients to false, use spec.serverNames instead, or add access rules"'
 - expression: request.kind.kind != "Outfeed" || "spec.serverNames" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
     && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && has(variables.spec.serverNames)
     && variables.spec.serverNames.exists(item, true))
   messageExpression: '"Outfeed/" + string(object.metadata.name) + ": spec.serverNames: has no effect, because spec.tls replaces
     the operator''s certificate; set spec.tls.trustClients to false, or remove one of them"'
-- expression: request.kind.kind != "Store" || "spec.tls" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
-    && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && !(has(variables.spec.access) &&
-    variables.spec.access.exists(item, true)))
-  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.tls: is set without spec.access, so every certificate
-    of its CA may call every method; set spec.tls.trustClients to false, use spec.serverNames instead, or add access rules"'
 - expression: request.kind.kind != "Store" || "spec.serverNames" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
     && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && has(variables.spec.serverNames)
     && variables.spec.serverNames.exists(item, true))
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.serverNames: has no effect, because spec.tls replaces
     the operator''s certificate; set spec.tls.trustClients to false, or remove one of them"'
-- expression: request.kind.kind != "Announcer" || "spec.tls" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
-    && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && !(has(variables.spec.access) &&
-    variables.spec.access.exists(item, true)))
-  messageExpression: '"Announcer/" + string(object.metadata.name) + ": spec.tls: is set without spec.access, so every certificate
-    of its CA may call every method; set spec.tls.trustClients to false, use spec.serverNames instead, or add access rules"'
 - expression: request.kind.kind != "Announcer" || "spec.serverNames" in variables.ignored || !(has(variables.spec.tls) &&
     !(has(variables.spec.tls) && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && has(variables.spec.serverNames)
     && variables.spec.serverNames.exists(item, true))
   messageExpression: '"Announcer/" + string(object.metadata.name) + ": spec.serverNames: has no effect, because spec.tls replaces
     the operator''s certificate; set spec.tls.trustClients to false, or remove one of them"'
-- expression: request.kind.kind != "Router" || "spec.tls" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
-    && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && !(has(variables.spec.access) &&
-    variables.spec.access.exists(item, true)))
-  messageExpression: '"Router/" + string(object.metadata.name) + ": spec.tls: is set without spec.access, so every certificate
-    of its CA may call every method; set spec.tls.trustClients to false, use spec.serverNames instead, or add access rules"'
 - expression: request.kind.kind != "Router" || "spec.serverNames" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
     && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && has(variables.spec.serverNames)
     && variables.spec.serverNames.exists(item, true))
   messageExpression: '"Router/" + string(object.metadata.name) + ": spec.serverNames: has no effect, because spec.tls replaces
     the operator''s certificate; set spec.tls.trustClients to false, or remove one of them"'
-- expression: request.kind.kind != "ConduitNode" || "spec.tls" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
-    && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && !(has(variables.spec.access) &&
-    variables.spec.access.exists(item, true)))
-  messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.tls: is set without spec.access, so every certificate
-    of its CA may call every method; set spec.tls.trustClients to false, use spec.serverNames instead, or add access rules"'
 - expression: request.kind.kind != "ConduitNode" || "spec.serverNames" in variables.ignored || !(has(variables.spec.tls) &&
     !(has(variables.spec.tls) && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && has(variables.spec.serverNames)
     && variables.spec.serverNames.exists(item, true))
   messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.serverNames: has no effect, because spec.tls
     replaces the operator''s certificate; set spec.tls.trustClients to false, or remove one of them"'
-- expression: request.kind.kind != "Shovel" || "spec.tls" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
-    && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && !(has(variables.spec.access) &&
-    variables.spec.access.exists(item, true)))
-  messageExpression: '"Shovel/" + string(object.metadata.name) + ": spec.tls: is set without spec.access, so every certificate
-    of its CA may call every method; set spec.tls.trustClients to false, use spec.serverNames instead, or add access rules"'
 - expression: request.kind.kind != "Shovel" || "spec.serverNames" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
     && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && has(variables.spec.serverNames)
     && variables.spec.serverNames.exists(item, true))

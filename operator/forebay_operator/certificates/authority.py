@@ -121,9 +121,11 @@ class Authority:
         all_expired = _created_at(self.signer.certificate) + 2 * INTRODUCTION_PERIOD + LEAF_LIFETIME
         return replace(self, former=()) if self.former and now >= all_expired else self
 
-    def issue(self, names: Sequence[str], now: datetime, *, server_only: bool = False) -> Certificates:
+    def issue(
+        self, names: Sequence[str], now: datetime, *, server_only: bool = False, series: str = ""
+    ) -> Certificates:
         """Issue a certificate for DNS names, with its key and the trust bundle. See `new_leaf`."""
-        chain, key = new_leaf(self.signer, names, now, server_only=server_only)
+        chain, key = new_leaf(self.signer, names, now, server_only=server_only, series=series)
         return Certificates(chain, key, self.bundle, x509.load_pem_x509_certificate(chain).not_valid_after_utc)
 
     def has_issued(self, certificate: x509.Certificate) -> bool:

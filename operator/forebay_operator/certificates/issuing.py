@@ -10,6 +10,8 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from forebay.runtime.security.peer_certificates import ORGANIZATION
+
 AUTHORITY_LIFETIME = timedelta(days=3650)
 LEAF_LIFETIME = timedelta(days=90)
 CLOCK_SKEW = timedelta(minutes=5)
@@ -41,7 +43,7 @@ def new_signer(namespace: str, now: datetime) -> Signer:
     """
     key = generate_private_key(SECP256R1())
     created = f" {now:%Y-%m-%d %H:%M}"
-    name = _subject(f"Forebay {namespace}"[: 64 - len(created)] + created)
+    name = _subject(f"{ORGANIZATION} {namespace}"[: 64 - len(created)] + created)
     certificate = (
         _builder(name, name, key, now, now + AUTHORITY_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
@@ -52,10 +54,12 @@ def new_signer(namespace: str, now: datetime) -> Signer:
     return Signer(certificate, key)
 
 
-def new_leaf(signer: Signer, names: Sequence[str], now: datetime, *, server_only: bool = False) -> tuple[bytes, bytes]:
+def new_leaf(
+    signer: Signer, names: Sequence[str], now: datetime, *, server_only: bool = False, series: str = ""
+) -> tuple[bytes, bytes]:
     """Return a PEM certificate and key for DNS names, for server use and, unless `server_only`, client use.
 
-    The certificate never outlives its signer.
+    The certificate never outlives its signer. Its subject is marked with `series`; see `forebay.api.access.series`.
     """
     key = generate_private_key(SECP256R1())
     end = min(now + LEAF_LIFETIME, signer.certificate.not_valid_after_utc)
@@ -63,7 +67,7 @@ def new_leaf(signer: Signer, names: Sequence[str], now: datetime, *, server_only
     if not server_only:
         usages.append(ExtendedKeyUsageOID.CLIENT_AUTH)
     certificate = (
-        _builder(_subject("Forebay"), signer.certificate.subject, key, now, end)
+        _builder(_subject(ORGANIZATION, series), signer.certificate.subject, key, now, end)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(signs_certificates=False), critical=True)
         .add_extension(x509.ExtendedKeyUsage(usages), critical=False)
@@ -79,9 +83,10 @@ def private_pem(key: EllipticCurvePrivateKey) -> bytes:
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
 
 
-def _subject(organization: str) -> x509.Name:
+def _subject(organization: str, series: str = "") -> x509.Name:
     # No common name: it would be taken as the principal of a certificate that has no other name.
-    return x509.Name([x509.NameAttribute(NameOID.ORGANIZATION_NAME, organization)])
+    parts = {NameOID.ORGANIZATION_NAME: organization, NameOID.SERIAL_NUMBER: series}
+    return x509.Name([x509.NameAttribute(kind, value) for kind, value in parts.items() if value])
 
 
 def _builder(

@@ -49,8 +49,8 @@ def _authorities(data: Mapping[str, bytes]) -> bytes:
     """Return the CA certificates to trust for a TLS Secret that the user provided.
 
     That is the Secret's CA bundle. If there is none, it is the Secret's own certificate, provided that it is
-    self-signed. An issuer that merely appears in the certificate chain is not trusted, because the service would then
-    accept every client certificate from that issuer.
+    self-signed. An issuer that merely appears in the certificate chain is not trusted, because with `trustClients` the
+    service would then accept every client certificate from that issuer.
     """
     if data.get(AUTHORITIES, b"").strip():
         return data[AUTHORITIES]

@@ -4,6 +4,7 @@ import zlib
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from forebay.api.access.series import ANNOTATION
 from forebay.api.kinds import SERVICE_KINDS
 from forebay.api.v1alpha1 import SecretReference
 from forebay.api.violations import Path
@@ -18,7 +19,8 @@ Each manifest and each short Secret value goes into one of them.
 METADATA = ("name", "namespace", "uid", "generation")
 """The metadata fields of a resource that are copied into a service's configuration.
 
-Labels and annotations are left out. Services do not read them, and editing one would cause a needless new revision.
+The user's labels and annotations are left out. Services do not read them, and editing one would cause a needless new
+revision.
 """
 OPERATOR_FIELDS = ("clientNamespaces", "serverNames")
 """Spec fields that only the operator uses, and that are left out of the configuration for the pods.
@@ -54,6 +56,8 @@ class Entry(NamedTuple):
         It keeps only the resource's identity and spec, and lists the Secrets that the spec refers to.
         """
         metadata = {name: body["metadata"][name] for name in METADATA if name in body["metadata"]}
+        if series := _series(body):
+            metadata["annotations"] = {ANNOTATION: series}
         manifest = {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata}
         references = tuple((path, qualified_name(body, ref), ref) for path, ref in references_in(body))
         return cls(manifest | {"spec": _spec_for_pods(body)}, references, part_of(metadata["name"]))
@@ -67,15 +71,20 @@ class Entry(NamedTuple):
         return known if known and known.matches(body) else cls.of(body)
 
     def matches(self, body: Body) -> bool:
-        """Return whether this entry is still up to date: `body` has the same UID, generation and spec."""
+        """Return whether this entry is still up to date: `body` has the same UID, generation, series and spec."""
         known = self.manifest["metadata"]
         metadata = body["metadata"]
         spec = _spec_for_pods(body)
         return bool(
             known.get("generation") == metadata.get("generation")
             and known.get("uid") == metadata.get("uid")
+            and _series(self.manifest) == _series(body)
             and (self.manifest["spec"] is spec or self.manifest["spec"] == spec)
         )
+
+
+def _series(body: Body) -> str:
+    return str(body["metadata"].get("annotations", {}).get(ANNOTATION, "")) if body["kind"] in SERVICE_KINDS else ""
 
 
 def _spec_for_pods(body: Body) -> Body:

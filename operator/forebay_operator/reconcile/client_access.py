@@ -2,9 +2,8 @@
 
 from collections.abc import Iterable, Sequence
 
-from forebay.api.access.expansion import rules_of
+from forebay.api.access.policy import policy_of
 from forebay.api.v1alpha1 import Resource, Service
-from forebay.runtime.security.access import Caller, allows
 from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.certificates import certificates_in, renewed
 from forebay_operator.errors import ReconcileError
@@ -17,11 +16,9 @@ from forebay_operator.resources.secrets import secret
 
 def check_granted(target: Service, principals: tuple[str, ...], methods: Iterable[str], subject: str) -> None:
     """Raise `ReconcileError` if the target's `spec.access` denies a method. `subject` is the caller, e.g. `the job`."""
-    caller, rules = Caller(principals, secure=True, loopback=False), rules_of(target)
-    if denied := [method for method in methods if rules and not any(allows(rule, caller, method) for rule in rules)]:
-        needed = f"{{principal: {principals[0]}, methods: [{', '.join(path.partition('/')[2] for path in denied)}]}}"
+    if rule := policy_of(target).missing_rule(principals[0], methods):
         raise ReconcileError(
-            "AccessDenied", f"{target.kind} {target.metadata.name} denies {subject}; add {needed} to its spec.access"
+            "AccessDenied", f"{target.kind} {target.metadata.name} denies {subject}; add {rule} to its spec.access"
         )
 
 

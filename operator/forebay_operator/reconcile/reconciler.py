@@ -125,7 +125,8 @@ class Reconciler:
     def _access_changed(self, namespace: str) -> None:
         self._event_mapper.forget(namespace)
         self._context.index.forget(namespace)
-        self._context.listed_clients.forget(namespace)
+        self._context.export_claims.forget(namespace)
+        self._context.series.forget_namespace(namespace)
         self.watches_changed.set()
 
     def handle_event(self, kind: Kind, body: Body, *, deleted: bool) -> None:

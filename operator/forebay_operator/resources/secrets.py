@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 from forebay.api.v1alpha1 import Resource, Spill
 from forebay.runtime.config.parts import INDEX
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, EXTERNAL, KEY, Certificates
+from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay_operator.body import Body
 from forebay_operator.resources.names import ServiceNames, SpillNames
 from forebay_operator.resources.ownership import owned
@@ -51,16 +51,15 @@ def server_secret(
     key: bytes,
     authorities: bytes,
     clients: Collection[str] = (),
-    external: bytes = b"",
+    files: Mapping[str, bytes] | None = None,
 ) -> Body:
-    """Build the Secret with a service's server certificate.
+    """Build the Secret with a service's server certificate, and any further `files` of its directory.
 
     An annotation on it lists the names of the service's clients.
     """
     body = tls_secret(service, ServiceNames.of(service).tls, chain, key, authorities)
     body["metadata"]["annotations"] = {CLIENTS: ",".join(sorted(clients))}
-    if external:
-        body["data"][EXTERNAL] = b64encode(external).decode()
+    body["data"] |= {name: b64encode(content).decode() for name, content in (files or {}).items()}
     return body
 
 

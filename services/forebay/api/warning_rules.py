@@ -106,13 +106,6 @@ def _custom_certificate(kind: str) -> Iterator[WarningRule]:
     replaces_own = AllOf(Has("tls"), Not(Equals("tls.trustClients", False)))
     yield WarningRule(
         kind,
-        "tls",
-        AllOf(replaces_own, Not(Lists("access"))),
-        "is set without spec.access, so every certificate of its CA may call every method",
-        "set spec.tls.trustClients to false, use spec.serverNames instead, or add access rules",
-    )
-    yield WarningRule(
-        kind,
         "serverNames",
         AllOf(replaces_own, Lists("serverNames")),
         "has no effect, because spec.tls replaces the operator's certificate",

@@ -17,7 +17,6 @@ from forebay.api.v1alpha1 import (
     Peerfeed,
     Resource,
     SecretReference,
-    Service,
     Spill,
     TargetKind,
 )
@@ -57,13 +56,8 @@ def cluster_risks(manifests: Manifests) -> list[Risk]:
 def _access_risks(manifests: Manifests) -> Iterator[Risk]:
     from forebay.hosting.access_warnings import access_warnings  # It loads the protos of all services.
 
-    namespaces: defaultdict[str, list[Service]] = defaultdict(list)
-    for resource in manifests.resources:
-        if isinstance(resource, Service):
-            namespaces[resource.metadata.namespace].append(resource)
-    for services in namespaces.values():
-        for service, rule in access_warnings(services):
-            yield from (Risk(service, violation) for violation in warnings_of(service, [rule]))
+    for resource, rule in access_warnings(manifests):
+        yield from (Risk(resource, violation) for violation in warnings_of(resource, [rule]))
 
 
 def summarize(risks: Sequence[Risk], lister: str = "forebay validate") -> list[str]:

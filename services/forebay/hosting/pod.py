@@ -32,6 +32,7 @@ from forebay.runtime import (
     Service,
     serve,
 )
+from forebay.runtime.base_service import BaseService
 from forebay.runtime.config.document import decode
 from forebay.runtime.config.parts import INDEX, MOUNT_SUFFIX, assemble, read_parts
 from forebay.runtime.network.dual_stack import EVERYWHERE
@@ -79,6 +80,8 @@ class PodHost(Host):
         It is read from the data directory, which records the last applied revision.
         """
         self.stale = document.revision < self.min_revision
+        if isinstance(service, BaseService):
+            service.admit_no_clients()
         super().__init__(service, settings, None if self.stale else document)
 
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:

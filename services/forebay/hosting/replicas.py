@@ -7,9 +7,10 @@ import socket
 from typing import TYPE_CHECKING
 
 from forebay.client.channels import FastReconnectSettings
-from forebay.runtime import CertificateDirectory, ClientChannel, SystemClock, in_cluster
+from forebay.runtime import ClientChannel, SystemClock, in_cluster
 from forebay.runtime.errors import SettingsError
 from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
+from forebay.runtime.security.certificates import ServerAsClient
 
 if TYPE_CHECKING:  # The functions import their own service, since a pod runs only one.
     from pathlib import Path
@@ -94,7 +95,7 @@ class StorePods:
         endpoint = self.address(name).rpartition("@")[2]
         limit = LARGE_MESSAGE_LIMIT
         settings = PodChannelSettings(server_name=self.server_name, receive_limit=limit, send_limit=limit)
-        return ClientChannel(f"dns:///{endpoint}", CertificateDirectory(self._tls) if self._tls else None, settings)
+        return ClientChannel(f"dns:///{endpoint}", ServerAsClient(self._tls) if self._tls else None, settings)
 
 
 def router_pod_environment(

@@ -6,6 +6,8 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING
 
+from forebay.api.access.methods import LINK
+from forebay.api.access.policy import Policy
 from forebay.api.v1alpha1 import AccessRule, Router
 from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, ALARM_RECIPIENT_STALLED
 from forebay.router.configuration import RouterEnvironment, Selection, select
@@ -60,7 +62,7 @@ class RouterService(SpillingService[Router, Selection]):
         super().__init__(identity, directory, clock)
         self._environment = environment
         replicas = environment.server_name
-        self._replica_rules = [AccessRule(principal=replicas, methods=(f"{SERVICE}/Link",))] if replicas else []
+        self._replica_rules = [AccessRule(principal=replicas, methods=(LINK,))] if replicas else []
         self._servicer = RouterServicer()
         self._links: LinksSettings = LinksSettings()
         self._spill = SpillBinding(self.name, directory, label=describe_owner, resource=identity[1])
@@ -174,10 +176,9 @@ class RouterService(SpillingService[Router, Selection]):
             server_name=environment.server_name,
         )
 
-    def access(self) -> Sequence[AccessRule]:
+    def access(self) -> Policy:
         """Return the Router's access rules, extended so that its pods may link to each other."""
-        rules = super().access()
-        return (*rules, *self._replica_rules) if rules else rules
+        return super().access().including(self._replica_rules)
 
     def quiesce(self) -> None:
         """Begin a graceful shutdown, in which the router finishes its work in progress.

@@ -12,20 +12,20 @@ from typing import Any, cast
 import structlog
 
 from forebay.api import ParsedManifest
-from forebay.api.access.expansion import expanded
+from forebay.api.access.policy import OPEN, Policy, make_policy, policy_of
+from forebay.api.access.series import ClientSeries, series_in
 from forebay.api.kinds import parent_field
 from forebay.api.manifests import identify
 from forebay.api.model import Model
-from forebay.api.narrowing.services import common_access, narrowed_service
+from forebay.api.narrowing.services import common_policy, narrowed_service
 from forebay.api.narrowing.stated import stated_field
-from forebay.api.v1alpha1 import KINDS, AccessRule, Announcer, ConduitNode, Outfeed, Router, Shovel, Store
+from forebay.api.v1alpha1 import KINDS, Announcer, ConduitNode, Outfeed, Router, Shovel, Store
 from forebay.runtime.clock import Clock, SystemClock
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.data_directory import DataDirectoryLock
 from forebay.runtime.errors import FieldError, FieldViolation
-from forebay.runtime.security.access import is_unlisted_client
 from forebay.runtime.service import Degradation, ResourceService
 from forebay.runtime.tasks import Supervisor
 
@@ -128,18 +128,16 @@ class BaseService[R: Announcer | ConduitNode | Outfeed | Router | Shovel | Store
         This is the last valid version, without any access that a later invalid version has revoked. `_configure` sets
         it.
         """
-        self._access: Sequence[AccessRule] = ()
-        """The access rules in effect, in expanded form.
+        self._access = OPEN
+        """Who may call the service.
 
-        They come from the last valid configuration. If a later configuration is invalid but revokes some access, that
-        access is removed from them too.
+        This comes from the last valid configuration, without any access that a later invalid one has revoked.
         """
-        self._clients: Sequence[str] | None = None
-        """The names of the clients that the service lists in its `spec.clients`.
+        self._client_series: ClientSeries = {}
 
-        A client that a new configuration removes is dropped even if that configuration is invalid. The value is None
-        outside Kubernetes, where no operator issues certificates for these clients.
-        """
+    def admit_no_clients(self) -> None:
+        """Admit only Forebay's own callers until a configuration names others, as a pod must."""
+        self._access = make_policy((), self.kind, self._identity[0], (), in_cluster=True)
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the data directory. Raises `SettingsError` if another process is using it."""
@@ -154,18 +152,15 @@ class BaseService[R: Announcer | ConduitNode | Outfeed | Router | Shovel | Store
         """
         selection = self._select(document, dry_run=False)
         resource = selection.resource
+        manifest = _own_manifest(document, self.resource)
         if resource is None:
-            spec = _stated_spec(document, self.resource)
             if self._applied is not None:
-                resource = narrowed_service(self._applied, spec)
-            model = _spec_model(self.kind)
-            rules = stated_field(model, spec, "access", self._access)
-            clients = stated_field(model, spec, "clients", resource.spec.clients if resource else ())
-            self._access = common_access(self._access, self._expanded(rules, clients, document))
+                resource = narrowed_service(self._applied, manifest.get("spec"), in_cluster=document.from_kubernetes)
+            self._access = common_policy(self._access, self._stated_policy(manifest.get("spec"), resource, document))
         else:
-            self._access = self._expanded(resource.spec.access, resource.spec.clients, document)
-        if resource is not None:
-            self._clients = resource.spec.clients if document.from_kubernetes else None
+            self._access = policy_of(resource, in_cluster=document.from_kubernetes)
+        if manifest and document.from_kubernetes:
+            self._client_series = series_in(manifest)
         self._apply_users(selection)
         subject = {self.kind.lower(): "/".join(self._identity)}
         if resource is None or not self._can_run(selection):
@@ -180,23 +175,20 @@ class BaseService[R: Announcer | ConduitNode | Outfeed | Router | Shovel | Store
         """Validate a configuration without applying it, and return the result for each resource."""
         return Plan(self._select(document, dry_run=True).results)
 
-    def access(self) -> Sequence[AccessRule]:
-        """Return the access rules in effect."""
+    def access(self) -> Policy:
+        """Return who may call which gRPC methods at present."""
         return self._access
 
-    def _expanded(
-        self, rules: Sequence[AccessRule], clients: Sequence[str], document: ConfigDocument
-    ) -> Sequence[AccessRule]:
-        # In Kubernetes, `clients` includes those of other services, so the operator replaces `@clients`. If the word
-        # arrives nevertheless, it must admit nobody.
-        return expanded(rules, self.kind, self._identity[0], () if document.from_kubernetes else clients)
+    def client_series(self) -> ClientSeries:
+        """Return which certificates of the operator are valid for the service's clients."""
+        return self._client_series
 
-    def is_unlisted_client(self, principal: str) -> bool:
-        """Return whether `principal` is the certificate name of a client that `spec.clients` does not list.
-
-        For example, the client may have been removed from that list. The result is always False outside Kubernetes.
-        """
-        return self._clients is not None and is_unlisted_client(principal, self._identity[0], self._clients)
+    def _stated_policy(self, spec: Any, running: R | None, document: ConfigDocument) -> Policy:
+        """Return the policy of an invalid spec. An unreadable field keeps the value of the `running` resource."""
+        model = _spec_model(self.kind)
+        rules = stated_field(model, spec, "access", running.spec.access if running else ())
+        clients = stated_field(model, spec, "clients", running.spec.clients if running else ())
+        return make_policy(rules, self.kind, self._identity[0], clients, in_cluster=document.from_kubernetes)
 
     async def drain(self) -> None:
         """Unlock the data directory at shutdown. A subclass that overrides this method calls it as its last step."""
@@ -234,11 +226,9 @@ def _spec_model(kind: str) -> type[Model]:
     return cast("type[Model]", KINDS[kind].model_fields["spec"].annotation)
 
 
-def _stated_spec(document: ConfigDocument, resource: tuple[str, str, str]) -> Any:
-    """Return a resource's unvalidated `spec` as it is written in the configuration, or None if there is none."""
-    return next(
-        (manifest.get("spec") for manifest in document.manifests if identify(manifest).identity == resource), None
-    )
+def _own_manifest(document: ConfigDocument, resource: tuple[str, str, str]) -> Mapping[str, Any]:
+    """Return a resource's unvalidated manifest as it is written in the configuration. It is empty if there is none."""
+    return next((manifest for manifest in document.manifests if identify(manifest).identity == resource), {})
 
 
 def result_of(reading: ParsedManifest, faults: Sequence[FieldViolation]) -> ResourceResult:

@@ -43,7 +43,7 @@ from forebay.runtime.monitoring.tracing import make_tracing
 from forebay.runtime.network.address import parse_address
 from forebay.runtime.python_gc import collect_regularly, freeze_after_startup
 from forebay.runtime.security.access import HEALTH, Authorizer
-from forebay.runtime.security.certificates import AUTHORITIES, CertificateDirectory
+from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.peer_certificates import CertificateChecker
 from forebay.runtime.service import ResourceService, Service
 from forebay.runtime.signals import Reload, Signals
@@ -142,7 +142,6 @@ class Host:
     def _guard(self) -> CallGuard:
         tls = self.settings.grpc.tls
         authorizer = Authorizer(self.service.access, self.settings.operator, self.service.watched)
-        authorizer.is_unlisted = self.service.is_unlisted_client
         authorizer.requires_login = self.settings.grpc.requires_login
         authorizer.trusts_loopback = self.settings.grpc.trusted_socket is None
         return CallGuard(
@@ -152,7 +151,7 @@ class Host:
             deadlines=self.settings.grpc.deadlines,
             metrics=RpcMetrics(self._registry),
             tracing=self._tracing,
-            certificates=CertificateChecker(tls / AUTHORITIES if tls else None),
+            certificates=CertificateChecker(tls, self.service.client_series),
             refusals=self._refusals,
         )
 

@@ -12,7 +12,8 @@ if TYPE_CHECKING:  # Spark workers reach this module through `Degradation`, and 
     from aiohttp.typedefs import Handler
     from prometheus_client.metrics_core import Metric
 
-    from forebay.api.v1alpha1 import AccessRule
+    from forebay.api.access.policy import Policy
+    from forebay.api.access.series import ClientSeries
     from forebay.runtime.config.changes import Identity, Plan
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
@@ -144,16 +145,15 @@ class Service(Protocol):
         """Return the memory usage of the service's Spill (Redis), or None if it has no Spill."""
         return None
 
-    def access(self) -> Sequence[AccessRule]:
-        """Return the access rules. An empty list places no restriction on callers; see `Authorizer`."""
-        return ()
+    def access(self) -> Policy:
+        """Return who may call which gRPC methods. By default, every caller with a trusted certificate may."""
+        from forebay.api.access.policy import OPEN
 
-    def is_unlisted_client(self, principal: str) -> bool:
-        """Return whether `principal` is the certificate name of a client that `spec.clients` does not list.
+        return OPEN
 
-        For example, the client may have been removed from that list.
-        """
-        return False
+    def client_series(self) -> ClientSeries:
+        """Return which certificates of the operator are valid for the service's clients."""
+        return {}
 
     def memory_limit(self) -> int:
         """Return the memory limit in bytes for a process that runs only this service, or 0 for no limit."""

@@ -69,13 +69,16 @@ async def test_rule_for_the_replicas_allows_only_links(pods):
     assert pods[0].allowed(SERVER_NAME) == {"Link"}
 
 
-async def test_clients_word_from_an_older_operator_admits_nobody(pods):
+async def test_pod_without_rules_admits_only_its_clients_even_after_an_invalid_change(pods):
     pod = pods[0]
-    pod.spec["access"] = ACCESS
     await pod.start()
-    assert "Send" in pod.allowed(TILL)
+    others = [TILL.replace("till", "kiosk"), f"main-store.{NAMESPACE}.svc", f"east-router.{NAMESPACE}.svc"]
     await pod.host.configuration.apply(ConfigDocument(10, tuple(pod.manifests()), from_kubernetes=True))
-    assert pod.allowed(TILL) == set()
+    assert [pod.allowed(each) for each in others] == [set(), set(), {"Link"}]
+    pod.spec |= {"maxThreads": -1, "clients": ["till", "kiosk"], "access": [{"principal": "*"}]}
+    await pod.host.configuration.apply(ConfigDocument(11, tuple(pod.manifests()), from_kubernetes=True))
+    assert [pod.allowed(each) for each in others] == [set(), set(), {"Link"}]
+    assert "Send" in pod.allowed(TILL)
 
 
 async def test_invalid_change_takes_away_a_role_or_a_client_and_adds_neither(pods):

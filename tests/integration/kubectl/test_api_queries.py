@@ -138,14 +138,14 @@ async def test_saved_client_certificate_is_loadable_and_readable_only_by_its_own
 async def test_access_command_lists_the_clients_of_each_rule(read, hub):
     found = read("access", "hub", "-n", hub.name, "-o", "json").json()
     rule = {"principal": f"inn.{hub.name}.client.forebay", "methods": ["Offer"], "clients": ["inn"]}
-    assert found == {"open": False, "rules": [rule]}
+    assert found == {"default": False, "rules": [rule]}
 
 
 async def test_access_and_clients_commands_accept_a_store_as_kind_slash_name(read, namespace):
     rule = {"principal": f"till.{namespace.name}.client.forebay", "methods": ["Publish"]}
     await namespace.resource("Store", "main", spec={"clients": ["till"], "access": [rule]})
     found = read("access", "store/main", "-n", namespace.name, "-o", "json").json()
-    assert found == {"open": False, "rules": [{**rule, "clients": ["till"]}]}
+    assert found == {"default": False, "rules": [{**rule, "clients": ["till"]}]}
     assert read("access", "st/main", "-n", namespace.name, "--check", "till", "Consume").status == 1
     clients = read("clients", "store/main", "-n", namespace.name, "-o", "json").json()
     assert [each["secret"] for each in clients] == ["main-store-client-kubectl", "main-store-client-till"]
@@ -169,14 +169,6 @@ async def test_exported_client_is_shown_with_its_copy_and_refused_by_other_servi
     assert read("access", "st/main", *options, "--check", f"bot.{namespace.name}.client.forebay", "Consume").status == 1
 
 
-async def test_access_check_refuses_the_clients_that_the_status_names(read, namespace):
-    spec = {"clients": ["till", "rival"], "clientNamespaces": {"till": "shop", "rival": "shop"}}
-    await namespace.resource("Store", "main", READY, spec=spec, refusedClients=["bot", "rival"])
-    await namespace.resource("Router", "chat", spec={"clients": ["bot"]})
-    for caller, status in (("till", 0), ("rival", 1), (f"bot.{namespace.name}.client.forebay", 1)):
-        assert read("access", "st/main", "-n", namespace.name, "--check", caller, "Consume").status == status
-
-
 async def test_clients_command_with_all_and_the_access_check_agree_on_roles(read, namespace):
     access = [{"principal": "@clients", "methods": ["role/sender"]}]
     await namespace.resource("Store", "main", spec={"clients": ["till"], "access": access})
@@ -187,16 +179,14 @@ async def test_clients_command_with_all_and_the_access_check_agree_on_roles(read
         "till": "role/sender",
         "operator": "configuration and status",
     }
-    assert "till client of Store/main every method" in " ".join(
-        read("clients", "rt/chat", "--all", *options).out.split()
-    )
+    assert "till" not in read("clients", "rt/chat", "--all", *options).out
     for caller, status in (("till", 0), (f"bot.{namespace.name}.client.forebay", 1)):
         assert read("access", "store/main", *options, "--check", caller, "Publish").status == status
 
 
-async def test_access_command_reports_an_empty_rule_list_as_open(read, namespace):
+async def test_access_command_shows_the_default_for_an_empty_rule_list(read, namespace):
     await namespace.resource("Outfeed", "hub", spec={"spillRef": {"name": "main"}})
-    assert "may call every method" in read("access", "hub", "-n", namespace.name).out
+    assert {"@forebay", "@clients", "default"} <= set(read("access", "hub", "-n", namespace.name).out.split())
 
 
 @pytest.mark.parametrize(

@@ -1,16 +1,20 @@
 """Clients in other namespaces and outside the cluster, with the chart's RBAC roles and real services."""
 
+import asyncio
+
 import pytest
 import pytest_asyncio
 from cryptography.x509 import DNSName
 
 from forebay.api.manifests import read_object
+from forebay.pb.store.v1.store_pb2 import ListQueuesRequest
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay_operator.principals import OPERATOR
 from integration.operator.conftest import running_operator
-from support.common.certificate_authority import CertificateAuthority
+from support.common.certificate_authority import CertificateAuthority, mount
 from support.common.eventually import eventually
 from support.kube.client import KubeError
-from support.kube.operator_namespace import NAMESPACE_PLACEHOLDER, router_manifest, secret, store_manifest
+from support.kube.operator_namespace import NAMESPACE_PLACEHOLDER, resource, router_manifest, secret, store_manifest
 from support.kube.service_calls import answer
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
@@ -45,8 +49,8 @@ async def test_exported_client_calls_only_its_own_service_until_its_name_is_remo
     await eventually(lambda: platform.client.find("Secret", team, name), within=120, every=0.2)
     till = await platform.secret(name, team)
     await until_answer("OK", platform, "chat-router", till)
-    await until_answer("OK", platform, "shop-store", await platform.secret("chat-router-client-local"))
-    assert await answer(platform, "shop-store", till) == "PERMISSION_DENIED"
+    for files in (till, await platform.secret("chat-router-client-local"), await platform.secret("chat-router-tls")):
+        assert await answer(platform, "shop-store", files) == "PERMISSION_DENIED"
 
     async def is_renewed():
         return await platform.secret(name, team) != till
@@ -55,6 +59,7 @@ async def test_exported_client_calls_only_its_own_service_until_its_name_is_remo
     await platform.edit("Router", "chat", clients=["till"])
     await eventually(is_renewed, within=120, every=0.2)
     assert await answer(platform, "chat-router", await platform.secret(name, team)) == "OK"
+    assert await answer(platform, "chat-router", till) == "UNAVAILABLE"
 
     async def is_deleted():
         return not await platform.client.find("Secret", team, name)
@@ -62,6 +67,32 @@ async def test_exported_client_calls_only_its_own_service_until_its_name_is_remo
     await platform.edit("Router", "chat", clients=[])
     await until_answer("PERMISSION_DENIED", platform, "chat-router", till)
     await eventually(is_deleted, within=120, every=0.2)
+    await platform.edit("Router", "chat", clients=["till"], clientNamespaces=None)
+    await until_answer("UNAVAILABLE", platform, "chat-router", till)
+
+
+async def test_deleting_the_secret_of_a_user_revokes_its_certificate(platform):
+    async def until_reply(files, expected):
+        async def check():
+            async with platform.channel("shop", mount(platform.directory / "user", files), "Store") as channel:
+                call = StoreServiceStub(channel.get()).ListQueues(ListQueuesRequest())
+                await asyncio.gather(call, return_exceptions=True)
+                assert expected in f"{(await call.code()).name} {await call.details()}"
+            return True
+
+        await eventually(check, within=120, every=0.2)
+
+    async def files():
+        await eventually(lambda: platform.client.find("Secret", platform.namespace, "app-storeuser"), within=120)
+        return await platform.secret("app-storeuser")
+
+    await platform.apply(resource("StoreUser", "app", storeRef={"name": "shop"}, permissions=[{"read": ".*"}]))
+    old = await files()
+    await until_reply(old, "OK")
+    await platform.client.delete("Secret", platform.namespace, "app-storeuser")
+    await platform.edit("Store", "shop", clients=["nudge"])  # Spares the wait for the periodic check.
+    await until_reply(await files(), "OK")
+    await until_reply(old, "UNAVAILABLE this certificate of the StoreUser app was revoked")
 
 
 async def test_server_name_is_served_without_a_restart(platform):
@@ -89,6 +120,29 @@ async def test_foreign_certificate_is_presented_but_its_ca_admits_nobody(platfor
     chain, key = COMPANY.issue("web", DNSName(OPERATOR))
     for asked in (host, ""):
         assert await answer(platform, workload, files | {"tls.crt": chain, "tls.key": key}, asked) == "UNAVAILABLE"
+
+
+async def test_replacing_certificate_is_shown_to_all_and_admits_its_ca_only_on_request(platform):
+    names = f"own-router.{platform.namespace}.svc", f"*.own-router-pods.{platform.namespace}.svc"
+    chain, key = COMPANY.issue("own", *map(DNSName, names))
+    data = {"tls.crt": chain.decode(), "tls.key": key.decode(), "ca.crt": COMPANY.pem.decode()}
+    await platform.apply(secret("own", **data), router_manifest("own", replicas=2, tls={"secretRef": {"name": "own"}}))
+    await platform.until_ready(("Router", "own"))
+    async with platform.router("own") as router:
+
+        async def is_linked():
+            return any(link.up for link in (await router.router()).links)
+
+        await eventually(is_linked, within=120, every=0.2)
+    files = await platform.secret("own-router-client-kubectl") | {"ca.crt": COMPANY.pem}
+    assert await answer(platform, "own-router", files) == "OK"
+    for name in (OPERATOR, f"kubectl.{platform.namespace}.client.forebay", "wiki.example.com"):
+        stranger = files | dict(zip(("tls.crt", "tls.key"), COMPANY.issue("web", DNSName(name)), strict=True))
+        assert await answer(platform, "own-router", stranger) == "PERMISSION_DENIED"
+    trusted = {"secretRef": {"name": "own"}, "trustClients": True}
+    await platform.edit("Router", "own", tls=trusted, access=[{"principal": "wiki.example.com"}])
+    await until_answer("OK", platform, "own-router", stranger)
+    await platform.client.delete("Router", platform.namespace, "own")
 
 
 @pytest.mark.parametrize(

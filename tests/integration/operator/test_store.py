@@ -181,7 +181,7 @@ async def test_changing_the_index_type_restarts_the_pod_and_keeps_the_messages(d
     assert await taken(deployed, "orders") == numbered(10)
 
 
-async def test_client_of_another_store_is_admitted_until_it_is_removed(deployed):
+async def test_client_of_another_store_is_refused_until_it_is_listed(deployed):
     await deployed.apply(store_manifest("other", clients=["reports"]))
     await eventually(
         lambda: deployed.client.find("Secret", deployed.namespace, "other-store-client-reports"), within=120
@@ -199,9 +199,11 @@ async def test_client_of_another_store_is_admitted_until_it_is_removed(deployed)
     async def is_admitted():
         return not await refusal()
 
+    assert "add reports to its spec.clients" in await refusal()
+    await deployed.edit("Store", "shop", clients=["reports"])
     await eventually(is_admitted, within=120, every=0.2)
     await deployed.client.delete("Store", deployed.namespace, "other")
-    assert "add reports to its spec.clients" in await eventually(refusal, within=120, every=0.2)
+    assert "was revoked" in await eventually(refusal, within=120, every=0.2)
 
 
 async def test_deleting_a_store_removes_its_objects_but_keeps_its_volume(deployed):

@@ -8,6 +8,7 @@ import structlog
 from aiohttp import web
 from prometheus_client.metrics_core import GaugeMetricFamily
 
+from forebay.api.access.policy import OPEN, Policy
 from forebay.runtime import (
     ChannelSettings,
     ClientChannel,
@@ -70,7 +71,7 @@ class EchoService(Service):
         return self.degraded
 
     def access(self):
-        return self.rules
+        return Policy(tuple(self.rules)) if self.rules else OPEN
 
     def pages(self):
         async def page(request):

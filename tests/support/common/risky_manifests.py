@@ -67,8 +67,8 @@ COMPANY = {"secretRef": MAIN}
 SERVICES = [*map(manifest, ("Store", "Router", "Announcer", "ConduitNode")), *outfeed(), shovel("jobs", queue="done")]
 REPLACED = {"tls": COMPANY, "serverNames": ["mq.example.com"]}
 CASES = [
-    *(([each | {"spec": each["spec"] | REPLACED}], ["tls", "serverNames"]) for each in SERVICES),
-    ([manifest("Store", tls=COMPANY, access=[{"principal": "@forebay"}])], []),
+    *(([each | {"spec": each["spec"] | REPLACED}], ["serverNames"]) for each in SERVICES),
+    ([manifest("Store", tls=COMPANY)], []),
     ([manifest("Store", tls=COMPANY | {"trustClients": False}, serverNames=["mq.example.com"])], []),
     ([manifest("Store", mirrors=2)], []),
     ([manifest("Store", mirrors=1, minInSyncReplicas=1)], []),

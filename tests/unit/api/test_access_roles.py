@@ -2,8 +2,9 @@
 
 import pytest
 
-from forebay.api.access.expansion import expanded, rules_of
+from forebay.api.access.expansion import expanded
 from forebay.api.access.methods import ATTACH, ATTACH_TO_RECEIVE, ATTACH_TO_SEND, WHOLE, granted
+from forebay.api.access.policy import Policy, policy_of
 from forebay.api.access.roles import RECEIVER, RESOURCE_METHODS, ROLES, SENDER, VIEWER
 from forebay.api.manifests import read_object
 from forebay.api.narrowing.services import common_access
@@ -81,7 +82,7 @@ def read_store(**spec):
 
 def allowed(principal, *access, clients=("till",)):
     store = read_store(access=list(access), clients=list(clients)).resource
-    return names(allowed_methods(rules_of(store), "Store", principal))
+    return names(allowed_methods(policy_of(store), "Store", principal))
 
 
 @pytest.mark.parametrize("kind", FILES)
@@ -167,7 +168,7 @@ def test_clients_word_admits_nobody_but_the_listed_clients(principal, clients):
     ],
 )
 def test_words_grant_nothing_to_a_release_that_reads_them_as_globs(principal, rule):
-    assert [allowed_methods([rule], kind, principal) for kind in FILES] == [[]] * len(FILES)
+    assert [allowed_methods(Policy((rule,)), kind, principal) for kind in FILES] == [[]] * len(FILES)
 
 
 def router_rules(*methods, principal=TILL):
@@ -175,7 +176,7 @@ def router_rules(*methods, principal=TILL):
 
 
 def attach_of(rules, principal=TILL):
-    return [each for each in allowed_methods(rules, "Router", principal) if each.startswith(ATTACH)]
+    return [each for each in allowed_methods(Policy(rules), "Router", principal) if each.startswith(ATTACH)]
 
 
 @pytest.mark.parametrize(
@@ -205,7 +206,7 @@ def test_rejected_change_keeps_only_the_common_part_of_attach(other, expected):
 def test_rules_count_as_expanded_so_that_a_rejected_change_can_keep_all_of_them():
     access = [{"principal": "@forebay"}, {"principal": "@clients"}]
     clients = [f"client-{number}" for number in range(97)]
-    rules = rules_of(read_store(access=access, clients=clients[1:]).resource)
+    rules = policy_of(read_store(access=access, clients=clients[1:]).resource).rules
     assert common_access(rules, rules) == rules
     [violation] = read_store(access=access, clients=clients).violations
     assert str(violation).startswith("spec.access: has 101 rules")

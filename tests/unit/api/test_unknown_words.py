@@ -5,7 +5,7 @@ import json
 import pytest
 
 from forebay.api import read_files
-from forebay.api.access.expansion import rules_of
+from forebay.api.access.policy import policy_of
 from forebay.api.access.roles import ROLES
 from forebay.api.errors import ManifestError
 from forebay.api.manifests import read_object
@@ -27,7 +27,7 @@ def manifest(kind, access):
 
 
 def methods_of_till(store):
-    return allowed_methods(rules_of(read_object(store, lenient=True).resource), "Store", TILL)
+    return allowed_methods(policy_of(read_object(store, lenient=True).resource), "Store", TILL)
 
 
 @pytest.mark.parametrize("kind", ROLES)

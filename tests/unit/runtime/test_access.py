@@ -1,8 +1,9 @@
 import pytest
 
+from forebay.api.access.policy import OPEN, Policy, make_policy
 from forebay.api.v1alpha1 import AccessRule
 from forebay.runtime import PermissionDeniedError, UnauthenticatedError
-from forebay.runtime.security.access import Authorizer, Caller, is_unlisted_client
+from forebay.runtime.security.access import Authorizer, Caller
 
 OFFER = "forebay.outfeed.v1.OutfeedService/Offer"
 PAUSE = "forebay.outfeed.v1.OutfeedService/Pause"
@@ -25,7 +26,7 @@ def rule(principal, *methods):
 
 def allowed(caller, method, *rules, operator="operator.forebay"):
     try:
-        Authorizer(lambda: rules, operator).check(caller, method)
+        Authorizer(lambda: Policy(rules) if rules else OPEN, operator).check(caller, method)
     except PermissionDeniedError, UnauthenticatedError:
         return False
     return True
@@ -51,13 +52,13 @@ def test_principal_names_are_case_sensitive():
     assert not allowed(secure("News.example"), OFFER, rule("news.example"))
 
 
-def test_any_authenticated_caller_is_allowed_when_there_are_no_rules():
+def test_any_authenticated_caller_is_allowed_on_a_host_without_rules():
     assert allowed(secure("anyone.example"), PAUSE)
 
 
 def test_certificate_without_an_identity_is_unauthenticated():
     with pytest.raises(UnauthenticatedError, match="has no identity"):
-        Authorizer(tuple).check(secure(), PAUSE)
+        Authorizer(lambda: OPEN).check(secure(), PAUSE)
 
 
 def test_apply_is_for_the_operator_only():
@@ -74,7 +75,9 @@ def test_operator_needs_an_access_rule_except_for_the_config_service():
 
 def test_methods_granted_to_the_operator_are_not_open_to_other_callers():
     authorizer = Authorizer(
-        lambda: [rule("news.example", "Offer")], "operator.forebay", ("forebay.outfeed.v1.OutfeedService/Pause",)
+        lambda: Policy((rule("news.example", "Offer"),)),
+        "operator.forebay",
+        ("forebay.outfeed.v1.OutfeedService/Pause",),
     )
     authorizer.check(secure("operator.forebay"), PAUSE)
     with pytest.raises(PermissionDeniedError):
@@ -102,7 +105,7 @@ def test_health_checks_need_no_access_rule():
 
 def test_changed_access_rules_take_effect_immediately():
     rules = [rule("news.example")]
-    authorizer = Authorizer(lambda: rules)
+    authorizer = Authorizer(lambda: Policy(tuple(rules)))
     authorizer.check(secure("news.example"), OFFER)
     rules[:] = [rule("other.example")]
     with pytest.raises(PermissionDeniedError, match=r"news\.example may not call .*Offer: add a rule"):
@@ -120,4 +123,13 @@ def test_reflection_is_open_to_a_caller_with_any_rule():
     [("gone.shop", True), ("till.shop", False), ("kubectl.shop", False), ("mover.shovel.shop", False)],
 )
 def test_only_names_for_spec_clients_have_to_be_listed(name, is_unlisted):
-    assert is_unlisted_client(f"{name}.client.forebay", "shop", ["till"]) == is_unlisted
+    policy = make_policy([rule("*")], "Outfeed", "shop", ["till"], in_cluster=True)
+    assert bool(policy.globs([f"{name}.client.forebay"])) != is_unlisted
+
+
+def test_refusal_under_the_default_says_which_rules_to_keep_beside_the_new_one():
+    authorizer = Authorizer(lambda: make_policy([], "Outfeed", "shop", ["till"], in_cluster=True))
+    with pytest.raises(PermissionDeniedError, match="add a rule, with rules for @forebay and @clients, to the"):
+        authorizer.check(secure("east-outfeed.shop.svc"), OFFER)
+    with pytest.raises(PermissionDeniedError, match=r"add viewer to its spec\.clients"):
+        authorizer.check(secure("viewer.shop.client.forebay"), OFFER)

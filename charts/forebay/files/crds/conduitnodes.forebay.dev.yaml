@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ba82f3877d58d52780c7b65d32c34187490d840b896a5311d1dec84c91cad369
+    forebay.dev/checksum: sha256:6a22bd0b58794b3b3cf00f0b8f021a4826aaf39f580f54529befab603a12611e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1302,8 +1302,7 @@ spec:
                   fieldPath: .type
               clientNamespaces:
                 description: Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of
-                  the client's Secret. Such a client is admitted only by the services that list it in `clients`, or name it
-                  in an access rule.
+                  the client's Secret. Like every client, it is admitted only by the services that list it in `clients`.
                 type: object
                 maxProperties: 1000
                 additionalProperties:
@@ -2711,8 +2710,9 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs that issued the server's certificate and the certificates of trusted
-                      clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
+                    description: Secret with the CAs that issued the server's certificate and, with `trustClients`, those
+                      of clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be
+                      omitted.
                     type: object
                     properties:
                       name:
@@ -2734,16 +2734,15 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: 'Whether the custom certificate fully replaces the one from the operator. Default: true.
-                      If true, its CAs are trusted for client certificates with any name. If false, the service presents it
-                      only to clients that ask for one of its external DNS names, and accepts only client certificates from
-                      the operator.'
+                    description: 'Whether the CAs of the custom certificate may also issue client certificates, with any name.
+                      Default: no. If omitted or true, the service presents the custom certificate to all clients. If false,
+                      it presents it only to those that ask for one of its external DNS names.'
                     type: boolean
                 required:
                 - secretRef
               access:
-                description: Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate
-                  can call every method except `Apply` and `Plan`, which only the operator can call.
+                description: Authorization rules for gRPC calls over TLS. If empty, a cluster admits `@forebay` and `@clients`,
+                  and a host every client with a trusted certificate.
                 type: array
                 items:
                   type: object
@@ -2906,15 +2905,6 @@ spec:
                 description: Forebay version of the responding pods. During an upgrade, their versions separated by commas.
                 type: string
                 maxLength: 255
-              refusedClients:
-                description: Names of the clients whose certificates this service refuses, regardless of its access rules.
-                  Each is listed in the `clients` of some service in this namespace.
-                type: array
-                items:
-                  type: string
-                  maxLength: 63
-                maxItems: 1000
-                x-kubernetes-list-type: atomic
               peers:
                 description: Number of distinct peers of all pods, excluding this resource's own pods. Rounded to two significant
                   digits.

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d00f34ae70ec6579c18eb5b91f06ce317e134eb654f35453ce7e137e63fd27f0
+    forebay.dev/checksum: sha256:3e825c8805b4544c2bc3eef8bd3b973912039144e336043fa2e208d2783775bf
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1307,8 +1307,7 @@ spec:
                   fieldPath: .type
               clientNamespaces:
                 description: Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of
-                  the client's Secret. Such a client is admitted only by the services that list it in `clients`, or name it
-                  in an access rule.
+                  the client's Secret. Like every client, it is admitted only by the services that list it in `clients`.
                 type: object
                 maxProperties: 1000
                 additionalProperties:
@@ -1890,8 +1889,9 @@ spec:
                     required:
                     - name
                   caSecretRef:
-                    description: Secret with the CAs that issued the server's certificate and the certificates of trusted
-                      clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
+                    description: Secret with the CAs that issued the server's certificate and, with `trustClients`, those
+                      of clients. Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be
+                      omitted.
                     type: object
                     properties:
                       name:
@@ -1913,16 +1913,15 @@ spec:
                     required:
                     - name
                   trustClients:
-                    description: 'Whether the custom certificate fully replaces the one from the operator. Default: true.
-                      If true, its CAs are trusted for client certificates with any name. If false, the service presents it
-                      only to clients that ask for one of its external DNS names, and accepts only client certificates from
-                      the operator.'
+                    description: 'Whether the CAs of the custom certificate may also issue client certificates, with any name.
+                      Default: no. If omitted or true, the service presents the custom certificate to all clients. If false,
+                      it presents it only to those that ask for one of its external DNS names.'
                     type: boolean
                 required:
                 - secretRef
               access:
-                description: Authorization rules for gRPC calls to the shovel over TLS. If empty, any client with a trusted
-                  certificate can call every method except `Apply` and `Plan`, which only the operator can call.
+                description: Authorization rules for gRPC calls to the shovel over TLS. If empty, a cluster admits `@forebay`
+                  and `@clients`, and a host every client with a trusted certificate.
                 type: array
                 items:
                   type: object
@@ -2060,15 +2059,6 @@ spec:
                 description: Forebay version of the responding pods. During an upgrade, their versions separated by commas.
                 type: string
                 maxLength: 255
-              refusedClients:
-                description: Names of the clients whose certificates this service refuses, regardless of its access rules.
-                  Each is listed in the `clients` of some service in this namespace.
-                type: array
-                items:
-                  type: string
-                  maxLength: 63
-                maxItems: 1000
-                x-kubernetes-list-type: atomic
               state:
                 description: State of the shovel. It is `Retrying` while an endpoint has a problem.
                 type: string

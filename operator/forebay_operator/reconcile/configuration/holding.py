@@ -7,7 +7,7 @@ make the configuration too large. In both cases, any access that a change revoke
 
 import json
 from collections.abc import Callable, Collection, Container, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from forebay.api.kinds import CHILD_KINDS
 from forebay.api.narrowing.services import stated_grants
@@ -46,7 +46,8 @@ def held_service(running: Body, stated: Body) -> Body:
     `stated` is the service's current manifest in the cluster. Its other changes are ignored.
     """
     identity = identity_of(running)
-    return narrowed(ConfigDocument(1, (running,)), StatedConfig({identity: stated}, {}), identity).manifests[0]
+    document = ConfigDocument(1, (running,), from_kubernetes=True)
+    return narrowed(document, StatedConfig({identity: stated}, {}), identity).manifests[0]
 
 
 def all_held(stored: Composition, stated: Composition, service: Body) -> Composition:
@@ -61,7 +62,13 @@ def all_held(stored: Composition, stated: Composition, service: Body) -> Composi
     users = (user for user in stored.entries if user[0] == USER)
     changed = {user for user in users if not (has_same_hosts and stored.has_same(user, stated))}
     document = _held(stored, stated, service, {identity, *changed})
-    return composed(document.manifests, document.secrets, stored)
+    # The valid series of its clients are always the current ones.
+    annotations = {"annotations": service["metadata"].get("annotations", {})}
+    manifests = [
+        manifest | {"metadata": manifest["metadata"] | annotations} if identity_of(manifest) == identity else manifest
+        for manifest in document.manifests
+    ]
+    return composed(manifests, document.secrets, stored)
 
 
 def without_changed_users(composition: Composition, stored: Composition) -> Composition:
@@ -114,7 +121,8 @@ def _held(stored: Composition, stated: Composition, service: Body, held: Contain
     identity = identity_of(service)
     manifests = {key: entry.manifest for key, entry in stated.entries.items()} | {identity: service}
     config = StatedConfig(manifests, stated.secrets)
-    document = narrowed(stored.at(1), config, identity, lambda manifest: identity_of(manifest) in held)
+    running = replace(stored.at(1), from_kubernetes=True)
+    document = narrowed(running, config, identity, lambda manifest: identity_of(manifest) in held)
     confined = _within_grants(document.manifests, stored.entries[identity].manifest, service)
     return ConfigDocument(1, tuple(confined), document.secrets)
 

@@ -3,9 +3,8 @@
 import asyncio
 from base64 import b64encode
 from collections import defaultdict
-from collections.abc import Callable, Mapping
-from contextlib import suppress
-from datetime import UTC, datetime
+from collections.abc import Callable
+from datetime import datetime
 
 import structlog
 
@@ -15,12 +14,6 @@ from forebay_operator.errors import AuthorityError
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.secret_store import SecretStore, secret_bytes
 from forebay_operator.resources.labels import MANAGED_LABELS
-
-EXPORTED = "forebay.dev/exported-clients"
-"""An annotation on a CA's Secret.
-
-It lists the client certificates that were copied to other namespaces, and the expiry time of each.
-"""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -34,7 +27,6 @@ class AuthorityStore:
         self._namespace = namespace
         self._now = now
         self._known: dict[str, Authority] = {}
-        self._exports: dict[str, dict[str, datetime]] = {}
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
     async def of(self, namespace: str, depth: Depth) -> Authority:
@@ -45,31 +37,10 @@ class AuthorityStore:
         async with self._locks[namespace]:
             known = self._known.get(namespace)
             if known is None or depth >= Depth.VERIFY or known.advance(self._now()) is not known:
-                known = self._known[namespace] = await self._stored(namespace, known, {})
+                known = self._known[namespace] = await self._stored(namespace, known)
             return known
 
-    async def exported(self, namespace: str) -> frozenset[str]:
-        """Return the clients whose certificate was copied to another namespace and may still be valid.
-
-        Deleting the copy does not remove a client from the result.
-        """
-        async with self._locks[namespace]:
-            if namespace not in self._exports:
-                found = await self._secrets.find(self._namespace, secret_name(namespace))
-                self._exports[namespace] = _recorded_exports(found)
-            return frozenset(self._exports[namespace])
-
-    async def record_exports(self, namespace: str, expiries: Mapping[str, datetime]) -> None:
-        """Record the expiry times of client certificates in the Secret of the namespace's CA.
-
-        Call this before copying the certificates to another namespace.
-        """
-        async with self._locks[namespace]:
-            recorded = self._exports.get(namespace, {})
-            if _latest(recorded, expiries) != recorded:
-                self._known[namespace] = await self._stored(namespace, self._known.get(namespace), expiries)
-
-    async def _stored(self, namespace: str, known: Authority | None, exported: Mapping[str, datetime]) -> Authority:
+    async def _stored(self, namespace: str, known: Authority | None) -> Authority:
         """Load a namespace's CA from its Secret, rotate the CA if that is due, and write it back.
 
         If the Secret is missing, the cached CA `known` is stored again, because its certificates are still in use. If
@@ -79,14 +50,7 @@ class AuthorityStore:
         current = self._readable(namespace, found, known) or known or Authority.make(namespace, self._now())
         current.check(self._now())
         wanted = current.advance(self._now())
-        secret = authority_secret(wanted, namespace, self._namespace)
-        exports = _latest(self._exports.get(namespace, {}), _recorded_exports(found), exported)
-        valid = {client: expiry for client, expiry in sorted(exports.items()) if expiry >= self._now()}
-        if exports:
-            entries = (f"{client}={expiry.isoformat()}" for client, expiry in valid.items())
-            secret["metadata"]["annotations"] = {EXPORTED: ",".join(entries)}
-        await self._secrets.put(secret, found)
-        self._exports[namespace] = valid
+        await self._secrets.put(authority_secret(wanted, namespace, self._namespace), found)
         return wanted
 
     def _readable(self, namespace: str, found: Body | None, known: Authority | None) -> Authority | None:
@@ -104,21 +68,6 @@ class AuthorityStore:
                 raise
             log.warning("restoring the damaged CA Secret from memory", problem=str(error))
             return None
-
-
-def _recorded_exports(secret: Body | None) -> dict[str, datetime]:
-    annotations = secret["metadata"].get("annotations", {}) if secret else {}
-    exports = {}
-    for entry in annotations.get(EXPORTED, "").split(","):
-        client, _, expiry = entry.partition("=")
-        with suppress(ValueError):
-            exports[client] = datetime.fromisoformat(expiry).astimezone(UTC)
-    return exports
-
-
-def _latest(*records: Mapping[str, datetime]) -> dict[str, datetime]:
-    """Merge mappings from client name to certificate expiry time, keeping the latest time for each client."""
-    return dict(sorted(entry for record in records for entry in record.items()))
 
 
 def secret_name(namespace: str) -> str:

@@ -4,18 +4,26 @@ The certificates of services and clients are stored in Secrets.
 """
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import Collection, Mapping, Set
 from typing import NamedTuple
 
-from forebay.api.access.exports import unnamed_clients
 from forebay.api.access.principals import KUBECTL
 from forebay.api.v1alpha1 import ServerTls, Service
 from forebay.api.v1alpha1.workload import CaReference
-from forebay.runtime.security.certificates import AUTHORITIES, Certificates
-from forebay_operator.body import Body, identity_of
+from forebay.runtime.security.certificates import (
+    AUTHORITIES,
+    CHAIN,
+    CLIENT_AUTHORITIES,
+    CLIENT_IDENTITY,
+    EXTERNAL,
+    KEY,
+    Certificates,
+)
+from forebay_operator.body import Body
 from forebay_operator.certificates import (
     Authority,
     certificates_in,
+    continued_series,
     external_pem,
     renewed,
     secret_problem,
@@ -28,7 +36,6 @@ from forebay_operator.queue import Depth, Key
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.secret_store import secret_bytes
 from forebay_operator.reconcile.secrets.client_exports import ClientExports
-from forebay_operator.reconcile.secrets.listed_clients import stated_clients, stated_rules
 from forebay_operator.resources import ServiceNames, recorded_clients, server_secret
 from forebay_operator.resources.client_copies import copies_annotation
 from forebay_operator.resources.connection import client_secret
@@ -47,11 +54,8 @@ class Served(NamedTuple):
 
     It covers the certificate that the service presents inside the cluster, and any certificate for external clients.
     """
-    external: bytes = b""
-    """A user-provided certificate chain and key for clients outside the cluster, as PEM; empty if there is none.
-
-    The service presents this certificate, but does not trust its CA.
-    """
+    files: Mapping[str, bytes] = {}
+    """The optional files of its certificate directory, which `forebay.runtime.security.certificates` describes."""
 
 
 class CertificateManager:
@@ -79,34 +83,26 @@ class CertificateManager:
         await self._put_server(service, served, found, recorded.union(service.spec.clients))
         issued = await self._issue(service, names, authority, served.issuers)
         key = Key(*service.identity)
-        await self._context.listed_clients.accept(key, service.spec.clients, service.spec.exported_clients)
-        await self._exports.prepare(key, copies, issued)
+        await self._context.series.record(key, issued)
+        await self._context.export_claims.accept(key, service.spec.exported_clients)
+        self._exports.prepare(key, copies, issued)
         if removed := recorded.difference(service.spec.clients):
             await self._delete_client_secrets(service, names, removed)
             found = await self._context.secrets.find(names.namespace, names.tls)
-            # Removed clients that another service lists stay recorded, or `other_clients` would admit them again.
-            still_valid = removed & await self._context.listed_clients.of_others(key)
-            await self._put_server(service, served, found, still_valid.union(service.spec.clients))
+            await self._put_server(service, served, found, service.spec.clients)
         own = self._own_certificate(names.namespace, authority)
         await self._context.pods.trust(service_key(names), own._replace(authorities=served.own.authorities))
         return served.issuers
 
-    async def other_clients(self, service: Body) -> frozenset[str]:
-        """Return the clients of other services in the namespace that this service should accept too.
+    async def withdraw(self, service: Service, running: Set[str], stated: Set[str]) -> None:
+        """Revoke client certificates of a service that is paused or blocked by an error, without issuing any.
 
-        Clients that this service lists in its own `spec.clients`, or has removed from there, are left out. A client
-        whose Secret is copied to another namespace is included only if one of this service's access rules names it.
+        `service` has those of the `running` clients that it keeps, and `stated` are the clients in its present spec.
+        The certificates of the removed clients are revoked, and those whose Secrets have been deleted.
         """
-        key = Key(*identity_of(service))
-        others = await self._context.listed_clients.of_others(key) - stated_clients(service)
-        if not others:
-            return others
-        found = await self._context.secrets.find(key.namespace, ServiceNames(*key).tls)
-        exported = await self._context.authorities.exported(key.namespace)
-        # Read last, so that no export begins before the caller has recorded the result.
-        exported |= await self._context.listed_clients.exported(key.namespace)
-        others -= unnamed_clients(exported, stated_rules(service), key.namespace)
-        return others - recorded_clients(found) if found else others
+        key, series = Key(*service.identity), self._context.series
+        await self._delete_client_secrets(service, ServiceNames.of(service), running - {*stated, *service.spec.clients})
+        await series.record(key, await series.read(key, {*stated, *service.spec.clients}))
 
     async def trust_stored(self, service: Service) -> bool:
         """Configure the operator's gRPC clients to trust the certificate in a service's existing TLS Secret.
@@ -132,15 +128,23 @@ class CertificateManager:
         """
         tls = service.spec.tls
         data = await self._read_user_secret(names, tls) if tls else {}
-        if tls and tls.replaces_own:
+        if tls and tls.trust_clients:
             provided = with_operator_ca(data, authority)
             return Served(provided, provided.authorities)
-        current = certificates_in(secret_bytes(found)) if found else None
+        stored = secret_bytes(found or {})
         wanted = server_names(names.main, names.namespace, service.spec.server_names or ())
-        own = renewed(current, authority, wanted, self._context.now())
+        if tls and tls.replaces_own:
+            # The pods accept no client from the CA of the certificate that they present, so they call with another.
+            pem = stored.get(CLIENT_IDENTITY, b"")
+            current = certificates_in({CHAIN: pem, KEY: pem, AUTHORITIES: b""})
+            identity = renewed(current, authority, wanted[:1], self._context.now())
+            pem = pem if identity.chain == pem else identity.chain + identity.key
+            provided = with_operator_ca(data, authority)
+            return Served(provided, provided.authorities, {CLIENT_IDENTITY: pem, CLIENT_AUTHORITIES: authority.bundle})
+        own = renewed(certificates_in(stored), authority, wanted, self._context.now())
         if tls is None:
             return Served(own, own.authorities)
-        return Served(own, with_operator_ca(data, authority).authorities, external_pem(data))
+        return Served(own, with_operator_ca(data, authority).authorities, {EXTERNAL: external_pem(data)})
 
     async def _read_user_secret(self, names: ServiceNames, tls: ServerTls) -> dict[str, bytes]:
         """Read and validate the Secret that `spec.tls` names."""
@@ -169,7 +173,7 @@ class CertificateManager:
         raise MissingError("SecretMissing", f"{where} is missing, or has no key {reference.key}; add it")
 
     async def _put_server(self, service: Service, served: Served, found: Body | None, clients: Collection[str]) -> None:
-        secret = server_secret(service, *served.own[:3], clients, served.external)
+        secret = server_secret(service, *served.own[:3], clients, served.files)
         exports = self._exports.of(Key(*service.identity))
         secret["metadata"]["annotations"] |= copies_annotation(exports.recorded, found)
         await self._context.secrets.put(secret, found)
@@ -194,7 +198,9 @@ class CertificateManager:
         found = await self._context.secrets.find(names.namespace, names.client(client))
         current = certificates_in(secret_bytes(found)) if found else None
         wanted = client_names(client, names.namespace)
-        certificates = renewed(current, authority, wanted, self._context.now(), trusted)
+        certificates = renewed(
+            current, authority, wanted, self._context.now(), trusted, series=continued_series(current)
+        )
         secret = client_secret(service, client, certificates)
         await self._context.secrets.put(secret, found)
         return secret

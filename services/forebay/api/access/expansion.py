@@ -1,22 +1,17 @@
 """Replaces the reserved words and roles in access rules with the principals and methods that they stand for."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from forebay.api.access.methods import granted
 from forebay.api.access.principals import CLIENTS, FOREBAY, KUBECTL, NOBODY, client_principal, resource_principal
 from forebay.api.access.roles import RESOURCE_METHODS, ROLES
-from forebay.api.v1alpha1 import AccessRule, Service
+from forebay.api.v1alpha1 import AccessRule
 
 Rules = tuple[AccessRule, ...]
 ADMIT_NOBODY = (AccessRule(principal=NOBODY),)
 
 
-def rules_of(service: Service) -> Rules:
-    """Return a service's access rules with all roles and reserved words expanded."""
-    return expanded(service.spec.access, service.kind, service.metadata.namespace, service.spec.clients)
-
-
-def expanded(rules: Sequence[AccessRule], kind: str, namespace: str, clients: Sequence[str]) -> Rules:
+def expanded(rules: Sequence[AccessRule], kind: str, namespace: str, clients: Collection[str]) -> Rules:
     """Return access rules with each role and reserved word replaced by the methods or principals it stands for.
 
     `clients` are the client names that replace the reserved word `@clients`.
@@ -31,7 +26,7 @@ def expanded(rules: Sequence[AccessRule], kind: str, namespace: str, clients: Se
     return tuple(found)
 
 
-def with_named_clients(rules: Sequence[AccessRule], namespace: str, clients: Sequence[str]) -> Rules:
+def with_named_clients(rules: Sequence[AccessRule], namespace: str, clients: Collection[str]) -> Rules:
     """Replace each access rule for the reserved word `@clients` with one rule for each named client.
 
     The new rules come last, so that they are the ones lost if the list is later cut to its maximum length.

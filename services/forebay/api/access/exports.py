@@ -1,12 +1,11 @@
-"""Access rules for exported clients.
+"""Names and checks for exported clients.
 
 A client is exported if `spec.clientNamespaces` copies its certificate Secret to another namespace.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
-from forebay.api.access.principals import client_principal
-from forebay.api.v1alpha1 import AccessRule, Service
+from forebay.api.v1alpha1 import Service
 
 
 def copy_name(secret: str, namespace: str) -> str:
@@ -15,25 +14,6 @@ def copy_name(secret: str, namespace: str) -> str:
     The name includes the source namespace, so that copies from different namespaces do not collide.
     """
     return f"{secret}.{namespace}"
-
-
-def unnamed_clients(clients: Iterable[str], rules: Iterable[AccessRule], namespace: str) -> frozenset[str]:
-    """Return the clients that no access rule names explicitly.
-
-    A glob that matches a client does not count, because its author may not have meant to admit another namespace.
-    """
-    named = {rule.principal for rule in rules}
-    return frozenset(client for client in clients if client_principal(client, namespace) not in named)
-
-
-def refused_exports(service: Service, exported: Iterable[str]) -> frozenset[str]:
-    """Return the exported clients that a service must refuse.
-
-    An exported client is one whose certificate is copied to another namespace. The service refuses it unless
-    `spec.clients` or an access rule names it.
-    """
-    unnamed = unnamed_clients(exported, service.spec.access, service.metadata.namespace)
-    return unnamed.difference(service.spec.clients)
 
 
 def unlisted_entries(service: Service) -> Iterator[tuple[str, str]]:

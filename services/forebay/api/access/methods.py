@@ -3,6 +3,8 @@
 from collections.abc import Collection
 from fnmatch import fnmatchcase
 
+LINK = "forebay.router.v1.RouterService/Link"
+"""The method that links two Routers. A Router's own pods may call it without an access rule."""
 ATTACH = "forebay.router.v1.RouterService/Attach"
 ATTACH_TO_SEND = f"{ATTACH}.send"
 ATTACH_TO_RECEIVE = f"{ATTACH}.receive"

@@ -17,13 +17,19 @@ RESERVED_WORDS = (CLIENTS, FOREBAY)
 NOBODY = "nobody.invalid"
 """A placeholder principal that matches no caller.
 
-An access list that admits nobody needs a rule with it, because an empty list admits everybody.
+An access list that admits nobody needs a rule with it, because an empty list stands for the default.
 """
 
 
 def client_principal(client: str, namespace: str) -> str:
     """Return the name in a client's certificate, `CLIENT.NAMESPACE.client.forebay`, which access rules match."""
     return f"{client}.{namespace}{CLIENT_DOMAIN}"
+
+
+def client_of(principal: str, namespace: str) -> str:
+    """Return the client of a namespace that has this certificate name, or an empty string for any other name."""
+    client, _, domain = principal.partition(".")
+    return client if domain == namespace + CLIENT_DOMAIN else ""
 
 
 def resource_principal(kind: str, name: str, namespace: str) -> str:

@@ -2,12 +2,14 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from fnmatch import fnmatchcase
 from typing import Any
 
-from forebay.api.access.expansion import ADMIT_NOBODY, expanded, rules_of
+from forebay.api.access.expansion import ADMIT_NOBODY, Rules
 from forebay.api.access.methods import WHOLE, forms
-from forebay.api.access.principals import NOBODY
+from forebay.api.access.policy import Policy, make_policy, policy_of
+from forebay.api.access.principals import NOBODY, client_principal
 from forebay.api.model import Model
 from forebay.api.narrowing.devices import with_stated_devices
 from forebay.api.narrowing.nntp_listener import with_stated_listener_rules
@@ -19,7 +21,7 @@ from forebay.api.v1alpha1.router import MAX_NAMES, MAX_RULES, DomainAccess, Name
 from forebay.api.v1alpha1.store_grant import MAX_GRANTS, MAX_PATTERNS, Grant, covers
 
 
-def narrowed_service[R: Resource](previous: R, spec: Any) -> R:
+def narrowed_service[R: Resource](previous: R, spec: Any, *, in_cluster: bool = False) -> R:
     """Return a service without the access that a new, possibly invalid `spec` removes.
 
     Its other settings keep their previous values, apart from the passwords and TLS settings of an NNTP listener.
@@ -31,7 +33,7 @@ def narrowed_service[R: Resource](previous: R, spec: Any) -> R:
         stated = stated_grants(spec, before) if name == "grants" else stated_field(model, spec, name, before)
         if stated != before and (common := _FIELDS[name](before, stated)) != before:
             changes[name] = common
-    if isinstance(previous, Service) and (access := _narrowed_access(previous, spec)) is not None:
+    if isinstance(previous, Service) and (access := _narrowed_access(previous, spec, in_cluster)) is not None:
         changes["access"] = access
     service = previous.model_copy(update={"spec": previous.spec.model_copy(update=changes)}) if changes else previous
     if isinstance(service, ConduitNode):
@@ -39,7 +41,7 @@ def narrowed_service[R: Resource](previous: R, spec: Any) -> R:
     return with_stated_listener_rules(service, spec) if isinstance(service, Outfeed) else service  # type: ignore[return-value]
 
 
-def _narrowed_access(previous: Service, spec: Any) -> tuple[AccessRule, ...] | None:
+def _narrowed_access(previous: Service, spec: Any, in_cluster: bool) -> tuple[AccessRule, ...] | None:
     """Return access rules that allow only what both the running service and the new `spec` allow.
 
     Return None if the new `spec.access` is unchanged or takes no access away.
@@ -49,9 +51,28 @@ def _narrowed_access(previous: Service, spec: Any) -> tuple[AccessRule, ...] | N
     if rules == previous.spec.access:
         return None
     clients = stated_field(model, spec, "clients", previous.spec.clients)
-    before = rules_of(previous)
-    common = common_access(before, expanded(rules, previous.kind, previous.metadata.namespace, clients))
-    return None if common == before else common
+    before = policy_of(previous, in_cluster=in_cluster)
+    stated = make_policy(rules, previous.kind, previous.metadata.namespace, clients, in_cluster=in_cluster)
+    common = common_access(_all_rules(before), _all_rules(stated))
+    return None if common == _all_rules(before) else common
+
+
+def common_policy(previous: Policy, stated: Policy) -> Policy:
+    """Return a policy that allows only the calls which both policies allow."""
+    clients = stated.clients
+    if previous.clients is not None and clients is not None:
+        clients &= previous.clients
+    if previous.trusts_clients and stated.trusts_clients:
+        return replace(stated, clients=clients)
+    return Policy(common_access(_all_rules(previous), _all_rules(stated)), stated.namespace, clients)
+
+
+def _all_rules(policy: Policy) -> Rules:
+    """Return a policy's rules, with rules for the clients that it admits without any."""
+    clients = sorted(policy.clients or ()) if policy.trusts_clients else []
+    if len(policy.rules) + len(clients) > MAX_ACCESS_RULES:
+        clients = ["*"]  # Unlisted clients are refused in any case.
+    return *policy.rules, *(AccessRule(principal=client_principal(client, policy.namespace)) for client in clients)
 
 
 def stated_grants(spec: Any, previous: Sequence[Grant] = ()) -> tuple[Grant, ...]:

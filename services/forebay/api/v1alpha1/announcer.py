@@ -320,8 +320,10 @@ class AnnouncerSpec(ServiceSpec):
     forwarding: Forwarding = Forwarding()
     """Queue, worker, rate limit and retry settings for forwarding announces."""
     access: Access = ()
-    """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
-    method except `Apply` and `Plan`, which only the operator can call."""
+    """Authorization rules for gRPC calls over TLS.
+
+    If empty, a cluster admits `@forebay` and `@clients`, and a host every client with a trusted certificate.
+    """
     clients: Items[ClientName] = ()
     """Names of the applications that call this service over gRPC.
 

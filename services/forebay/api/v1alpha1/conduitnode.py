@@ -430,8 +430,10 @@ class ConduitNodeSpec(ServiceSpec):
     """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
     If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     access: Access = ()
-    """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
-    method except `Apply` and `Plan`, which only the operator can call."""
+    """Authorization rules for gRPC calls over TLS.
+
+    If empty, a cluster admits `@forebay` and `@clients`, and a host every client with a trusted certificate.
+    """
     clients: Items[ClientName] = ()
     """Names of the applications that call this service over gRPC.
 

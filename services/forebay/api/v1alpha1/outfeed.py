@@ -213,8 +213,10 @@ class OutfeedSpec(ServiceSpec):
     pattern in the list.
     """
     access: Access = ()
-    """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
-    method except `Apply` and `Plan`, which only the operator can call."""
+    """Authorization rules for gRPC calls over TLS.
+
+    If empty, a cluster admits `@forebay` and `@clients`, and a host every client with a trusted certificate.
+    """
     clients: Items[ClientName] = ()
     """Names of the applications that call this service over gRPC.
 

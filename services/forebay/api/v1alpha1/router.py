@@ -268,8 +268,8 @@ class RouterSpec(ServiceSpec):
     access: Access = ()
     """Authorization rules for gRPC calls over TLS. Processes need `Attach`, and other Routers need `Link`.
 
-    Other clients need `Send`, `Request` or `Subscribe`. If empty, any client with a trusted certificate can call every
-    method except `Apply` and `Plan`, which only the operator can call.
+    Other clients need `Send`, `Request` or `Subscribe`. If empty, a cluster admits `@forebay`, `@clients` and links
+    from the namespace's Routers. A host then admits every client with a trusted certificate.
     """
     clients: Items[ClientName] = ()
     """Names of the applications that call this service over gRPC.

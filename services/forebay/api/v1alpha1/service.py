@@ -55,18 +55,18 @@ class ServerTls(Model):
     secret_ref: NamedSecret
     """Secret with the keys `tls.crt`, `tls.key` and, optionally, `ca.crt`. Only used in Kubernetes."""
     ca_secret_ref: CaReference | None = None
-    """Secret with the CAs that issued the server's certificate and the certificates of trusted clients.
+    """Secret with the CAs that issued the server's certificate and, with `trustClients`, those of clients.
 
     Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
     """
     trust_clients: Flag | None = None
-    """Whether the custom certificate fully replaces the one from the operator. Default: true.
+    """Whether the CAs of the custom certificate may also issue client certificates, with any name. Default: no.
 
-    If true, its CAs are trusted for client certificates with any name. If false, the service presents it only to
-    clients that ask for one of its external DNS names, and accepts only client certificates from the operator.
+    If omitted or true, the service presents the custom certificate to all clients. If false, it presents it only to
+    those that ask for one of its external DNS names.
     """
 
     @property
     def replaces_own(self) -> bool:
-        """Whether the custom certificate fully replaces the one that the operator would issue to the service."""
+        """Whether the custom certificate is presented to all clients, instead of one that the operator issues."""
         return self.trust_clients is not False

@@ -398,8 +398,10 @@ class ShovelSpec(ServiceSpec):
     tls: ServerTls | None = None
     """Custom certificate for the gRPC server. If omitted, the operator issues one. Outside Kubernetes, use `--tls`."""
     access: Access = ()
-    """Authorization rules for gRPC calls to the shovel over TLS. If empty, any client with a trusted certificate can
-    call every method except `Apply` and `Plan`, which only the operator can call."""
+    """Authorization rules for gRPC calls to the shovel over TLS.
+
+    If empty, a cluster admits `@forebay` and `@clients`, and a host every client with a trusted certificate.
+    """
     clients: Items[ClientName] = ()
     """Names of the applications that call this service over gRPC.
 

@@ -9,7 +9,6 @@ from pydantic import ConfigDict, Field
 from forebay.api.model import Items, Model
 from forebay.api.rules import Distinct, Rule
 from forebay.api.v1alpha1.metadata import Name
-from forebay.api.v1alpha1.service import MAX_CLIENT_NAME
 from forebay.api.values import Integer, JsonObject, ParsedText, PlainText, Text
 
 Count = Annotated[int, Integer(0, 2**53, "")]
@@ -58,11 +57,6 @@ class ServiceStatus(Status):
     """Revision number of the configuration that the operator most recently wrote for the service."""
     version: Annotated[str, PlainText(MAX_VERSION_LENGTH)] | None = None
     """Forebay version of the responding pods. During an upgrade, their versions separated by commas."""
-    refused_clients: Items[Annotated[str, PlainText(MAX_CLIENT_NAME)]] | None = None
-    """Names of the clients whose certificates this service refuses, regardless of its access rules.
-
-    Each is listed in the `clients` of some service in this namespace.
-    """
 
 
 class SpillUser(Model):

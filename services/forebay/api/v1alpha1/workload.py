@@ -248,7 +248,7 @@ ClientNamespaces = Annotated[
 ]
 """Maps client names to the other namespaces to which their certificate Secrets are copied.
 
-The kubectl plugin's certificate cannot be copied, because every service admits it and it cannot be revoked.
+The kubectl plugin's certificate cannot be copied, because every service admits it.
 """
 ServerName = Annotated[
     str,
@@ -277,7 +277,7 @@ class ServiceSpec(Model):
     client_namespaces: ClientNamespaces | None = None
     """Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of the client's Secret.
 
-    Such a client is admitted only by the services that list it in `clients`, or name it in an access rule.
+    Like every client, it is admitted only by the services that list it in `clients`.
     """
     server_names: Annotated[Items[ServerName], MaxLen(32)] | None = None
     """Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's name."""

@@ -1,31 +1,28 @@
 """Shows and evaluates a service's authorization rules, using the service's own authorizer."""
 
-from collections.abc import Sequence
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
-from forebay.api.access.expansion import expanded, rules_of
-from forebay.api.access.exports import refused_exports
-from forebay.api.access.methods import ATTACH_TO_RECEIVE, ATTACH_TO_SEND, WHOLE, forms
-from forebay.api.access.principals import client_principal, server_principal
+from forebay.api.access.expansion import expanded
+from forebay.api.access.methods import ATTACH_TO_RECEIVE, ATTACH_TO_SEND, LINK, WHOLE, forms
+from forebay.api.access.policy import Policy, default_rules, policy_of
+from forebay.api.access.principals import CLIENTS, client_principal, server_principal
 from forebay.api.v1alpha1 import AccessRule, Service
 from forebay.cli.errors import IncompleteError, InputError
-from forebay.cli.kubectl.cluster import PLURALS, SERVICES, resolve_service, suggest
+from forebay.cli.kubectl.cluster import resolve_service, suggest
 from forebay.cli.kubectl.credentials import client_names
 from forebay.cli.kubectl.kubectl import Kubectl
-from forebay.cli.kubectl.objects import Resource
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
-from forebay.hosting.service_methods import LINK, REPLICATION, allowed_methods, service_methods
+from forebay.hosting.service_methods import REPLICATION, allowed_methods, service_methods
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import PermissionDeniedError
-from forebay.runtime.security.access import Authorizer, Caller, is_unlisted_client
+from forebay.runtime.security.access import Authorizer, Caller
 
-OTHER_CLIENT_NOTE = "Note: another service lists this client. If this service has removed it, it is refused here."
 OPERATOR = "operator.forebay"
 """The name in the operator's certificate."""
-NO_RULES_NOTE = "spec.access is empty: any client with a certificate from the CA may call every method except Apply."
+NO_RULES_NOTE = "spec.access is empty, so these default rules apply."
 USER_NOTE = "The certificateName of a StoreUser needs no rule to call StoreService; this check ignores StoreUsers."
 APPLY_NOTE = f"Only {OPERATOR} may apply configuration; health checks are open to everyone."
 LIMITS = {ATTACH_TO_SEND: "only to send", ATTACH_TO_RECEIVE: "only to receive and reply"}
@@ -44,19 +41,21 @@ class Grant(NamedTuple):
 
 def show_access(kubectl: Kubectl, reference: str, output: Output) -> None:
     """Print the rules of a service. Raises `CliError`."""
-    found = grants(resolve_service(kubectl, reference))
+    service = resolve_service(kubectl, reference)
+    found = grants(service)
     if output is Output.JSON:
-        print_json({"open": not found, "rules": [grant._asdict() for grant in found]})
+        print_json({"default": not service.spec.access, "rules": [grant._asdict() for grant in found]})
         return
-    if found:
-        rows = [(grant.principal, " ".join(grant.clients) or "none", " ".join(grant.methods)) for grant in found]
-        print_table("", ("principal", "clients", "methods"), rows)
-    echo(*([] if found else [NO_RULES_NOTE]), APPLY_NOTE, sep="\n")
+    rows = [(grant.principal, " ".join(grant.clients) or "none", " ".join(grant.methods)) for grant in found]
+    print_table("", ("principal", "clients", "methods"), rows)
+    echo(*([] if service.spec.access else [NO_RULES_NOTE]), APPLY_NOTE, sep="\n")
 
 
 def grants(service: Service) -> list[Grant]:
-    """Return a service's authorization rules (`spec.access`), each with the clients that it applies to."""
-    return [Grant(rule.principal, rule.methods, matching_clients(rule, service)) for rule in service.spec.access]
+    """Return a service's authorization rules (`spec.access` or its default), each with the clients that it matches."""
+    defaults = *default_rules(service.kind, service.metadata.namespace), AccessRule(principal=CLIENTS)
+    rules = service.spec.access or defaults
+    return [Grant(rule.principal, rule.methods, matching_clients(rule, service)) for rule in rules]
 
 
 def matching_clients(rule: AccessRule, service: Service) -> tuple[str, ...]:
@@ -72,15 +71,7 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     service = resolve_service(kubectl, reference)
     principal = client_principal(caller, service.metadata.namespace) if caller in client_names(service) else caller
     full = full_method(service.kind, method)
-    client = principal.partition(".")[0]
-    # An exported client can be refused although it is listed, because of a conflict.
-    local = [name for name in service.spec.clients if name not in service.spec.exported_clients]
-    is_unlisted = is_unlisted_client(principal, service.metadata.namespace, local)
-    if is_unlisted and is_admitted(kubectl, service, client):
-        is_unlisted = False
-        if client not in service.spec.clients:
-            echo(OTHER_CLIENT_NOTE, err=True)
-    denial = denial_at(service, principal, full, is_unlisted=is_unlisted)
+    denial = denial_at(service, principal, full)
     limit = "" if denial else limit_at(service, principal, full)
     if output is Output.JSON:
         result = {"principal": principal, "method": full, "allowed": not denial, "reason": denial}
@@ -98,36 +89,11 @@ def limit_at(service: Service, principal: str, method: str) -> str:
 
     Some roles allow only part of what a method can do. An example result is "only to send".
     """
-    allowed = allowed_methods(rules_of(service), service.kind, principal)
+    allowed = allowed_methods(policy_of(service), service.kind, principal)
     return next((LIMITS[part] for part in allowed if WHOLE.get(part) == method), "")
 
 
-def is_admitted(kubectl: Kubectl, service: Service, client: str) -> bool:
-    """Return whether a service accepts the certificate of the named client.
-
-    The client must appear in `spec.clients` of some service in the namespace. It must also not be among the clients
-    that this service refuses. Raises `KubectlError`.
-    """
-    resources = [Resource(body) for body in kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))]
-    is_listed = any(client in resource.spec.get("clients", ()) for resource in resources)
-    return is_listed and client not in refused_clients(service, resources)
-
-
-def refused_clients(service: Service, resources: Sequence[Resource]) -> frozenset[str]:
-    """Return the names of the clients whose certificates a service refuses.
-
-    A service can refuse a client even though a service in its namespace lists that client in `spec.clients`.
-    `resources` are the resources of that namespace.
-    """
-    exported = (client for resource in resources for client in resource.spec.get("clientNamespaces", ()))
-    own = (
-        resource for resource in resources if (resource.kind, resource.name) == (service.kind, service.metadata.name)
-    )
-    reported = (client for resource in own for client in resource.status.get("refusedClients", ()))
-    return refused_exports(service, exported).union(reported)
-
-
-def denial_at(service: Service, principal: str, method: str, *, is_unlisted: bool = False) -> str:
+def denial_at(service: Service, principal: str, method: str) -> str:
     """Return why a service would refuse a principal's call of a gRPC method, or "" if it would allow it.
 
     `denial_reason` checks only the access rules. This function also covers the calls between the service's own pods,
@@ -138,16 +104,15 @@ def denial_at(service: Service, principal: str, method: str, *, is_unlisted: boo
         return ""
     if method in REPLICATION:
         return f"{principal} may not call {method}: only the Store's own pods may call it"
-    return denial_reason(rules_of(service), principal, method, is_unlisted=is_unlisted)
+    return denial_reason(policy_of(service), principal, method)
 
 
-def denial_reason(rules: Sequence[AccessRule], principal: str, method: str, *, is_unlisted: bool = False) -> str:
+def denial_reason(policy: Policy, principal: str, method: str) -> str:
     """Return why the access rules forbid a caller (`principal`) to call a gRPC method.
 
     Returns an empty string if the call is allowed. `method` has the form `package.Service/Method`.
     """
-    authorizer = Authorizer(lambda: rules, OPERATOR)
-    authorizer.is_unlisted = lambda _: is_unlisted
+    authorizer = Authorizer(lambda: policy, OPERATOR)
     try:
         authorizer.check(Caller((principal,), secure=True, loopback=False), method)
     except PermissionDeniedError as error:

@@ -1,31 +1,25 @@
-"""Lists all identities that can call a service over gRPC.
-
-The list is not limited to the service's own clients, because a certificate issued for one service is also valid at the
-other services of its namespace.
-"""
+"""Lists all identities that can call a service over gRPC."""
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from typing import NamedTuple
 
-from forebay.api.access.expansion import rules_of
 from forebay.api.access.methods import PARTS
+from forebay.api.access.policy import policy_of
 from forebay.api.access.principals import KUBECTL, client_principal, resource_principal, server_principal
 from forebay.api.access.roles import ROLES
 from forebay.api.v1alpha1 import Service, Store
-from forebay.cli.kubectl.access import OPERATOR, refused_clients
+from forebay.cli.kubectl.access import OPERATOR
 from forebay.cli.kubectl.cluster import PLURALS, SERVICES, resolve_service
 from forebay.cli.kubectl.credentials import client_names
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Resource
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_listing
-from forebay.cli.terminal import echo
 from forebay.hosting.service_methods import allowed_methods, client_methods
 
 KINDS = (*SERVICES, "Compaction", "ScheduledBackup", "StoreUser")
 """The kinds for which the operator issues certificates."""
-OTHER_CLIENT = "client of "
-OTHER_CLIENT_NOTE = "Note: a client of another service is refused if this service has removed it from spec.clients."
 
 
 class Caller(NamedTuple):
@@ -51,8 +45,6 @@ def show_callers(kubectl: Kubectl, reference: str, output: Output) -> None:
         print_json([caller._asdict() for caller in found])
     else:
         print_listing(("caller", "source", "may call"), [(row.name, row.source, row.access) for row in found])
-    if any(caller.source.startswith(OTHER_CLIENT) for caller in found):
-        echo(OTHER_CLIENT_NOTE, err=True)
 
 
 def callers(service: Service, resources: Sequence[Resource]) -> list[Caller]:
@@ -60,19 +52,19 @@ def callers(service: Service, resources: Sequence[Resource]) -> list[Caller]:
 
     `resources` are the resources of the service's namespace.
     """
-    rules = rules_of(service)
+    policy = policy_of(service)
     identities = {principal: (name, source) for name, source, principal in _identities(service, resources)}
     identities[OPERATOR] = "operator", "its certificate"
     # These may match certificates of a CA in `spec.tls`, or of resources that do not exist yet.
     for rule in service.spec.access:
-        if not rule.principal.startswith("@") and not _is_client(rule.principal, service):
+        if not rule.principal.startswith("@"):
             identities.setdefault(rule.principal, (rule.principal, "any certificate that matches this rule"))
-    if not rules and service.spec.tls and service.spec.tls.replaces_own:
-        identities["*"] = "*", "any certificate of the CAs in spec.tls"
     needs = _needs_without_rules(service)
     found = []
     for principal, (name, source) in identities.items():
-        methods = allowed_methods(rules, service.kind, principal)
+        # The first label of a glob is no client's name, so it must not count as an unlisted one.
+        is_glob = not set(principal).isdisjoint("*?[")
+        methods = allowed_methods(replace(policy, clients=None) if is_glob else policy, service.kind, principal)
         parts = [summary(service.kind, methods), needs.get(principal, "")]
         if access := ", and ".join(filter(None, parts)):
             found.append(Caller(name, source, principal, access, methods))
@@ -94,33 +86,18 @@ def summary(kind: str, methods: Sequence[str]) -> str:
     return " ".join([*roles, *(method.rpartition("/")[2] for method in methods if method not in covered)])
 
 
-def _is_client(principal: str, service: Service) -> bool:
-    """Return whether a principal names a single client certificate in the service's namespace.
-
-    A glob does not count. Except for `kubectl`, such a client is refused unless it is listed in the `spec.clients` of
-    some service.
-    """
-    client = principal.partition(".")[0]
-    return set(client).isdisjoint("*?[") and principal == client_principal(client, service.metadata.namespace)
-
-
 def _identities(service: Service, resources: Sequence[Resource]) -> Iterator[tuple[str, str, str]]:
     """Yield (name, source, principal) for the certificates that the operator has issued in the namespace.
 
     `source` describes why the certificate exists, such as `spec.clients`, and `principal` is the name in the
-    certificate. The certificates of users, and of clients that the service refuses, are left out.
+    certificate. The certificates of users, and of the clients of other services, are left out.
     """
-    namespace, own = service.metadata.namespace, client_names(service)
+    namespace = service.metadata.namespace
     sources = {client: f"spec.clients, in {target}" for client, target in service.spec.exported_clients.items()}
     sources[KUBECTL] = "the plugin"
-    refused = refused_clients(service, resources)
-    for client in own:
-        if client not in refused:
-            yield client, sources.get(client, "spec.clients"), client_principal(client, namespace)
+    for client in client_names(service):
+        yield client, sources.get(client, "spec.clients"), client_principal(client, namespace)
     for resource in resources:
-        for client in resource.spec.get("clients", ()):
-            if client not in own and client not in refused:
-                yield client, OTHER_CLIENT + resource.title, client_principal(client, namespace)
         if _has_client_certificate(resource):
             yield resource.title, "its client certificate", resource_principal(resource.kind, resource.name, namespace)
         if resource.kind in SERVICES:

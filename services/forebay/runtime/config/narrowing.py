@@ -89,7 +89,7 @@ class _Narrowing:
         stated = self.stated.manifests.get(reading.identity)
         if not (stated and reading.resource):
             return manifest
-        service = narrowed_service(reading.resource, stated.get("spec"))
+        service = narrowed_service(reading.resource, stated.get("spec"), in_cluster=self.running.from_kubernetes)
         for path, reference in references(service):
             name = f"{reading.namespace}/{reference.name}"
             value = (self.stated.secrets.get(name) or {}).get(reference.key)

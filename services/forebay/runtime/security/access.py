@@ -1,16 +1,15 @@
 """Authorizes gRPC calls by matching certificate names and method names against access rules."""
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING
 
 from forebay.api.access.methods import PARTS, granted
-from forebay.api.access.principals import CLIENT_DOMAIN, KUBECTL
 from forebay.runtime.errors import PermissionDeniedError, UnauthenticatedError
 
 if TYPE_CHECKING:  # clients import this module, and building the models takes half a second
-    from forebay.api.v1alpha1 import AccessRule
+    from forebay.api.access.policy import Policy
 
 HEALTH = "grpc.health.v1.Health"
 REFLECTION = "grpc.reflection.v1alpha.ServerReflection"
@@ -43,46 +42,28 @@ class Caller:
     """Whether the call comes through a Unix socket."""
 
 
-def is_unlisted_client(principal: str, namespace: str, clients: Collection[str]) -> bool:
-    """Return whether the certificate name `principal` belongs to a client that is missing from `clients`.
+def without_series(principal: str) -> str:
+    """Return `UID.NAMESPACE.user.forebay` for the name in a certificate that the operator has issued to a StoreUser.
 
-    This concerns only names of the form that the operator issues for the `spec.clients` entries in `namespace`. The
-    client `kubectl` never counts as unlisted. Neither do Shovels and jobs, whose certificate names have one more DNS
-    label.
+    Each new Secret of the user puts another label before that, which revokes the earlier certificates.
     """
-    client, _, domain = principal.partition(".")
-    return domain == namespace + CLIENT_DOMAIN and client != KUBECTL and client not in clients
-
-
-def allows(rule: "AccessRule", caller: Caller, method: str) -> bool:
-    """Return whether an access rule lets the caller call `method`, given as `package.Service/Method`.
-
-    Shorthands in the rule must already be expanded.
-    """
-    return applies_to(rule, caller) and bool(granted(rule.methods, method))
-
-
-def applies_to(rule: "AccessRule", caller: Caller) -> bool:
-    """Return whether a rule's principal matches the caller."""
-    return any(fnmatchcase(name, rule.principal) for name in caller.names or ("",))
+    return ".".join(principal.split(".")[-4:])
 
 
 class Authorizer:
     """Decides whether a caller may call a gRPC method, based on the service's access rules.
 
     - Health checks are always allowed.
-    - A caller with TLS is identified by its certificate, and may call what the rules allow to it. If there are no
-      rules, every certificate from our CA is allowed. Unlisted clients and unknown users are refused in either case.
+    - A caller with TLS is identified by its certificate, and may call what the service's `Policy` allows to it.
+      Unknown users are refused.
     - A caller without TLS has no identity. If it is on this machine, it may call everything. Otherwise it may call what
       the rules allow to the principal `*`. `trusts_loopback` and `requires_login` can make such callers log in instead.
     - The configuration methods Apply and Plan are limited to the operator and to local callers without TLS.
     - Server reflection needs no rule of its own: it is enough that some rule matches the caller.
     """
 
-    def __init__(
-        self, rules: Callable[[], Sequence["AccessRule"]], operator: str = "", watched: Collection[str] = ()
-    ) -> None:
-        """Create an authorizer. `rules` returns the access rules, and is called whenever they are needed.
+    def __init__(self, policy: Callable[[], "Policy"], operator: str = "", watched: Collection[str] = ()) -> None:
+        """Create an authorizer. `policy` returns the access rules, and is called whenever they are needed.
 
         Changes to the rules therefore apply immediately. `operator` is a glob that matches the operator's certificate
         name. The operator needs no rule to call ConfigService, or the status methods listed in `watched`.
@@ -94,11 +75,6 @@ class Authorizer:
 
         It returns True to allow a call, raises to refuse it, or returns False to let the access rules decide.
         """
-        self.is_unlisted: Callable[[str], bool] = lambda name: False
-        """A function that says whether a certificate name belongs to a client missing from `spec.clients`.
-
-        Such a client is refused, whatever the access rules say.
-        """
         self.requires_login = False
         """Whether callers on other machines must log in with a password if they connect without TLS.
 
@@ -109,7 +85,7 @@ class Authorizer:
 
         If false, they must log in, and only callers on a Unix socket are trusted.
         """
-        self._rules = rules
+        self._policy = policy
         self._operator = operator
         self._watched = watched
 
@@ -140,38 +116,22 @@ class Authorizer:
                 reason="ACCESS_DENIED",
                 facts={"method": method},
             )
-        if unlisted := next(filter(self.is_unlisted, caller.names), None):
-            raise PermissionDeniedError(
-                f"{unlisted} is not a client of this service: add {unlisted.partition('.')[0]} to its spec.clients",
-                reason="ACCESS_DENIED",
-                facts={"method": method},
-            )
-        if not self.allowed(caller, method, service):
-            remedy = (
-                "only the operator may call it"
-                if method in OPERATOR_ONLY
-                else "add a rule to the service's spec.access"
-            )
-            raise PermissionDeniedError(
-                f"{', '.join(caller.names) or 'a caller without a certificate'} may not call {method}: {remedy}",
-                reason="ACCESS_DENIED",
-                facts={"method": method},
-            )
+        if not ((service == CONFIG or method in self._watched) and self.is_operator(caller)):
+            self._check_policy(caller, method, service)
 
-    def allowed(self, caller: Caller, method: str, service: str) -> bool:
-        """Return whether the service's access rules allow the caller to call a gRPC method.
-
-        The operator needs no rule for ConfigService and the status methods that it polls. If there are no rules, other
-        callers may call every method except those reserved for the operator.
-        """
-        if (service == CONFIG or method in self._watched) and self.is_operator(caller):
-            return True
-        if method in OPERATOR_ONLY:
-            return False
-        rules = self._rules()
-        if service == REFLECTION and any(applies_to(rule, caller) for rule in rules):
-            return True
-        return not rules or any(allows(rule, caller, method) for rule in rules)
+    def _check_policy(self, caller: Caller, method: str, service: str) -> None:
+        policy = self._policy()
+        if client := policy.unlisted_client(caller.names):
+            problem = f"{caller.names[0]} is not a client of this service: add {client} to its spec.clients"
+        else:
+            globs = () if method in OPERATOR_ONLY else policy.globs(caller.names)
+            if globs and (service == REFLECTION or granted(globs, method)):
+                return
+            remedy = f"add a rule{policy.default_reminder} to the service's spec.access"
+            if method in OPERATOR_ONLY:
+                remedy = "only the operator may call it"
+            problem = f"{', '.join(caller.names) or 'a caller without a certificate'} may not call {method}: {remedy}"
+        raise PermissionDeniedError(problem, reason="ACCESS_DENIED", facts={"method": method})
 
     def denied_parts(self, caller: Caller, method: str) -> frozenset[str]:
         """Return the operations within a gRPC method that the access rules do not allow to this caller.
@@ -179,10 +139,9 @@ class Authorizer:
         Some methods offer several operations, which rules can allow separately. The method's handler must refuse the
         returned ones.
         """
-        rules = self._rules()
-        if not rules or self._is_trusted(caller):
+        if self._is_trusted(caller):
             return frozenset()
-        found = granted([glob for rule in rules if applies_to(rule, caller) for glob in rule.methods], method)
+        found = granted(self._policy().globs(caller.names), method)
         return frozenset(() if method in found else PARTS.get(method, ())).difference(found)
 
     def _is_trusted(self, caller: Caller) -> bool:

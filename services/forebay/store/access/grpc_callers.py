@@ -1,14 +1,14 @@
 """Applies the permissions of StoreUsers to the gRPC callers that have their certificates or passwords."""
 
-from collections.abc import Sequence
 from typing import TYPE_CHECKING, cast
 
-from forebay.api.v1alpha1 import AccessRule
+from forebay.api.access.policy import EVERYBODY, Policy, applies_to
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import FieldError, PermissionDeniedError, UnavailableError
 from forebay.runtime.grpc.handlers import Context
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
-from forebay.runtime.security.access import REFLECTION, USER_DOMAIN, Caller, applies_to
+from forebay.runtime.security.access import REFLECTION, USER_DOMAIN, Caller, without_series
+from forebay.runtime.security.peer_certificates import revoked_error
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.access.user import User
@@ -45,7 +45,7 @@ class GrpcCallers:
             self._has_tls = True
             server.guard.authorizer.proxy, server.guard.authorizer.admits = self._pods, self._admits
 
-    def check_certificate(self, rules: Sequence[AccessRule], name: str) -> None:
+    def check_certificate(self, policy: Policy, name: str) -> None:
         """Check that a StoreUser's certificate `name` would have no access to the Store without that user.
 
         Raises `FieldError` if the Store's access rules admit the name too, or if it belongs to the operator or the
@@ -57,12 +57,14 @@ class GrpcCallers:
         caller = Caller((name,), secure=True, loopback=False)
         if self._is_system(caller):
             remedy = "it belongs to the operator or the Store's pods, so use another certificate"
-        elif not rules:
+        elif not policy.globs(caller.names):
+            return
+        elif policy.rules == EVERYBODY:
             remedy = "list the other gRPC clients, such as kubectl, in the Store's spec.access"
-        elif rule := next((rule for rule in rules if applies_to(rule, caller)), None):
+        elif rule := next((rule for rule in policy.rules if applies_to(rule, caller.names)), None):
             remedy = f"narrow or remove the rule for {rule.principal} in the Store's spec.access"
         else:
-            return
+            remedy = "remove it from the Store's spec.clients"
         raise FieldError("spec.certificateName", f"{name} would be unrestricted if this user were removed: {remedy}")
 
     def principal(self, context: Context) -> Principal:
@@ -92,6 +94,8 @@ class GrpcCallers:
     def _admits(self, caller: Caller, method: str) -> bool:
         if user := self.user_of(caller):
             check_user_method(user.name, method)
+        elif caller.names and (reissued := self._authenticator.users.reissued.get(without_series(caller.names[0]))):
+            raise revoked_error(f"the StoreUser {reissued}")
         return user is not None
 
     def user_of(self, caller: Caller) -> User | None:

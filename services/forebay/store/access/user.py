@@ -131,7 +131,6 @@ class User(TopicAccess):
         new, old = self.spec, previous.spec
         return (
             self.login.continues(previous.login)
-            and old.certificate_name in (None, new.certificate_name)
             and new.loopback_only <= old.loopback_only
             and self._tags >= previous._tags
             and self._store_wide_tags >= previous._store_wide_tags

@@ -19,6 +19,7 @@ from forebay.api.v1alpha1.storeuser import MqttRule, Permission
 from forebay.runtime.base_service import NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation
+from forebay.runtime.security.access import USER_DOMAIN, without_series
 from forebay.runtime.security.peer_certificates import der_certificates
 from forebay.store.access.fleet import Fleet
 from forebay.store.access.topic_access import name_in_address
@@ -26,10 +27,10 @@ from forebay.store.access.user import LoginSettings, PasswordHash, User
 from forebay.util.qualified_names import DEFAULT_HOST
 
 KIND = "StoreUser"
-LIVE_FIELDS = ("devices", "password_from", "password_hash_from", "second_password_from", "limits")
+LIVE_FIELDS = ("devices", "password_from", "password_hash_from", "second_password_from", "certificate_name", "limits")
 """The fields of a StoreUser's spec whose change does not by itself close the user's connections.
 
-A connection is still closed if, for example, the password or device with which it logged in is removed.
+A connection is still closed if, for example, the password, certificate or device with which it logged in is removed.
 """
 
 
@@ -40,6 +41,8 @@ class Users:
     by_name: dict[str, User] = field(default_factory=dict)
     by_certificate: dict[str, User | None] = field(default_factory=dict)
     """The users by certificate name. The value is None for the certificate of an invalid user."""
+    reissued: dict[str, str] = field(default_factory=dict)
+    """The names of the users with a certificate of the operator, by `without_series` of the name in it."""
     by_authority: dict[bytes, User] = field(default_factory=dict)
     """The users whose devices log in with certificates, by the CA certificate (DER) that signs those."""
     by_device: dict[str, User] = field(default_factory=dict)
@@ -108,6 +111,7 @@ class Users:
                 if name := owner.spec.certificate_name:
                     check_certificate(name)
                     users.by_certificate[name] = user
+                    users.reissued |= {without_series(name): user.name} if name.endswith(USER_DOMAIN) else {}
                 users.by_name[user.name] = user
                 users.logins[user.name] = login
                 users.widened |= {} if version is user else {user.name: version}

@@ -164,6 +164,8 @@ class Connection(asyncio.Protocol):
 
         It is None for other logins, including those with a device's password.
         """
+        self._used_certificate = False
+        """Whether the client has logged in with the name in its certificate."""
         self._checked_users: object = None
         """The version of the user configuration against which this connection's login was last checked."""
         self._channels = self._consumers = 0
@@ -185,7 +187,8 @@ class Connection(asyncio.Protocol):
         # The authority of a fleet must not be able to issue the certificate of another user.
         if authority in tls.fleets:
             name, expires = subject_and_expiry(transport)
-            self._fleet, self._certificate, self.has_certificate = (authority, name), PeerCertificate(expires, ()), True
+            self._fleet, self.has_certificate = (authority, name), True
+            self._certificate = PeerCertificate(expires, (), is_device=True)
         elif authority in tls.authorities:
             context = cast("Context", SocketContext(transport))
             self._names, self._certificate = caller_of(context).names, certificate_of(context)
@@ -201,6 +204,7 @@ class Connection(asyncio.Protocol):
                 self.user = authenticator.by_authority(authority, self._device, self.is_local)
             elif password is None:
                 self.user = authenticator.by_certificate(self._names, self.is_local)
+                self._used_certificate = True
             elif self.listener in MQTT_LISTENERS and name in authenticator.users.by_device:
                 self._device = name
                 self.user = await authenticator.by_device_password(
@@ -400,6 +404,14 @@ class Connection(asyncio.Protocol):
             raise UnavailableError(f"the user {self.user.name!r} was changed or removed", reason="USER_CHANGED")
         if self.user and self._password and self._password not in self.user.login.passwords:
             raise UnavailableError(f"its password was removed from the user {self.user.name!r}", reason="USER_CHANGED")
+        if (
+            self.user
+            and self._used_certificate
+            and self._owner.authenticator.users.named_by(self._names) != {self.user}
+        ):
+            raise UnavailableError(
+                f"its certificate was removed from the user {self.user.name!r}", reason="USER_CHANGED"
+            )
         if self.user and self._device:
             self.user.check_device(self._device)
             entry = self.user.login.fleet.entry(self._device)

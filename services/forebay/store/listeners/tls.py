@@ -49,6 +49,7 @@ class ListenerTls:
         """
         chain, key = (document.referenced(namespace, name, key, self._path).reveal() for key in (CHAIN, KEY))
         stated = document.secrets[f"{namespace}/{name}"].get(AUTHORITIES) if trust_clients else None
+        self.checker.restrict_issuers(None)
         self._load(chain.encode(), key.encode(), stated.reveal().strip().encode() if stated else b"")
         self._directory = None
 
@@ -61,7 +62,8 @@ class ListenerTls:
             raise FieldError(self._path, "the Store has no certificate: set this field, or start it with --tls")
         try:
             self._directory = self._directory or CertificateDirectory(directory)
-        except CertificateError as error:
+            self.checker.restrict_issuers(directory)
+        except (CertificateError, OSError, ValueError) as error:
             raise FieldError(self._path, str(error)) from error
         current = self._directory.current
         self._load(current.chain, current.key, current.authorities, self._directory.external)

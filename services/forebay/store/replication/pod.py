@@ -141,10 +141,7 @@ class Pod:
         return UnavailableError(problem, reason=NO_PRIMARY, retry_after=RETRY_SECONDS)
 
     def access(self) -> list[AccessRule]:
-        """Return the access rules that allow the Store's pods to call each other. Without TLS, there are none.
-
-        They are needed only if the Store restricts access with rules of its own.
-        """
+        """Return the access rules that allow the Store's pods to call each other. Without TLS, there are none."""
         methods = ("MirrorService/*", *(f"{service}/*" for service in forwarding.SERVICES))
         return [AccessRule(principal=self._cluster.certified, methods=methods)] if self._cluster.certified else []
 

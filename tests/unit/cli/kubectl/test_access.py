@@ -1,5 +1,6 @@
 import pytest
 
+from forebay.api.access.policy import policy_of
 from forebay.api.v1alpha1 import Router
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.access import denial_at, denial_reason, full_method, grants, limit_at
@@ -23,19 +24,25 @@ def test_access_rule_applies_to_the_clients_that_match_its_principal():
 
 
 def test_access_rule_allows_only_its_principal_and_its_methods():
-    rules = outfeed_model(access=[INN]).spec.access
+    rules = policy_of(outfeed_model(clients=["inn"], access=[INN]))
     assert denial_reason(rules, "inn.news.client.forebay", OFFER) == ""
     assert "add a rule" in denial_reason(rules, "inn.news.client.forebay", full_method("Outfeed", "Pause"))
     assert "add a rule" in denial_reason(rules, "other", OFFER)
 
 
-def test_without_rules_everybody_may_call_everything_but_apply():
-    assert denial_reason((), "anybody", OFFER) == ""
-    assert "only the operator may" in denial_reason((), "anybody", APPLY)
+def test_without_rules_only_the_listed_clients_and_forebay_are_admitted():
+    outfeed = outfeed_model(clients=["inn"])
+    assert [(each.principal, each.clients) for each in grants(outfeed)] == [
+        ("@forebay", ("kubectl",)),
+        ("@clients", ("inn",)),
+    ]
+    assert denial_at(outfeed, "inn.news.client.forebay", OFFER) == ""
+    assert "add a rule" in denial_at(outfeed, "anybody", OFFER)
+    assert "only the operator may" in denial_at(outfeed, "inn.news.client.forebay", APPLY)
 
 
 def test_operator_may_call_apply_regardless_of_access_rules():
-    assert denial_reason(outfeed_model(access=[INN]).spec.access, "operator.forebay", APPLY) == ""
+    assert denial_reason(policy_of(outfeed_model(access=[INN])), "operator.forebay", APPLY) == ""
 
 
 @pytest.mark.parametrize("text", ["Offer", "OutfeedService/Offer", OFFER])
@@ -71,7 +78,7 @@ def test_unknown_method_error_suggests_a_similar_name():
 
 
 def test_unlisted_client_is_denied_whatever_the_rules():
-    assert "add inn to its spec.clients" in denial_reason((), "inn.news.client.forebay", OFFER, is_unlisted=True)
+    assert "add inn to its spec.clients" in denial_at(outfeed_model(access=[INN]), "inn.news.client.forebay", OFFER)
 
 
 @pytest.mark.parametrize("access", [[], [{"principal": "@forebay"}]])

@@ -21,18 +21,15 @@ def rows(**spec):
     return [(each.name, each.source, each.access) for each in callers(as_model(Store, shop), [shop, *OTHERS])]
 
 
-def test_service_without_rules_is_open_to_every_certificate_of_the_namespace():
-    assert [(name, source) for name, source, access in rows() if access.startswith("every method")] == [
-        ("kubectl", "the plugin"),
-        ("till", "spec.clients"),
-        ("Store/shop", "its server certificate"),
-        ("viewer", "client of Announcer/swarm"),
-        ("Announcer/swarm", "its server certificate"),
-        ("Shovel/mover", "its client certificate"),
-        ("Shovel/mover", "its server certificate"),
-        ("ScheduledBackup/daily", "its client certificate"),
-        ("Compaction/archiver", "its client certificate"),
-        ("operator", "its certificate"),
+def test_service_without_rules_admits_its_clients_and_forebay():
+    assert [(name, access) for name, _, access in rows()] == [
+        ("kubectl", "every method"),
+        ("till", "every method"),
+        ("Shovel/mover", "Publish Consume GetQueue"),
+        ("ScheduledBackup/daily", "Backup"),
+        ("Compaction/archiver", "Publish GetPublisher ClaimQueue ReleaseQueue GetPositions ReadRange CommitPositions"),
+        ("operator", "configuration and status"),
+        ("StoreUser/worker", "what its permissions allow"),
     ]
 
 
@@ -57,8 +54,8 @@ def test_service_with_rules_shows_only_the_admitted_callers():
     ]
 
 
-def test_service_without_rules_is_open_to_the_authorities_of_its_own_certificate():
-    assert ("*", "any certificate of the CAs in spec.tls", "every method") in rows(tls={"secretRef": {"name": "own"}})
+def test_glob_for_the_clients_of_the_namespace_is_shown():
+    assert "*.news.client.forebay" in [name for name, *_ in rows(access=[{"principal": "*.news.client.forebay"}])]
 
 
 def test_exported_clients_show_their_namespace_and_only_at_their_own_services():
@@ -67,9 +64,3 @@ def test_exported_clients_show_their_namespace_and_only_at_their_own_services():
     sources = {each.name: each.source for each in callers(as_model(Store, shop), [shop, swarm])}
     assert sources["till"] == "spec.clients, in red"
     assert "viewer" not in sources
-
-
-def test_clients_that_the_status_reports_as_refused_are_no_callers():
-    shop = store(spec={"clients": ["till"]})
-    shop.body["status"] = {"refusedClients": ["till", "viewer"]}
-    assert {"till", "viewer"}.isdisjoint(each.name for each in callers(as_model(Store, shop), [shop, *OTHERS]))

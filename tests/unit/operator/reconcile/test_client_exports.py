@@ -5,11 +5,10 @@ import asyncio
 import pytest
 
 from forebay_operator.errors import ForbiddenError, NamespaceTerminatingError, UnavailableError
-from forebay_operator.kube.kinds import ANNOUNCER, ROUTER, SECRET, STATEFUL_SET, STORE
-from forebay_operator.queue import Depth
+from forebay_operator.kube.kinds import ANNOUNCER, ROUTER, SECRET, STATEFUL_SET
 from forebay_operator.reconcile.secrets import client_exports
 from support.kube.listed_clients import admitted, applied, paused
-from support.kube.operator_harness import CHAT, SHOP, OperatorHarness, announcer, conduitnode, router, store
+from support.kube.operator_harness import OperatorHarness, announcer, conduitnode, router, store
 
 TILL = {"clients": ["till"], "clientNamespaces": {"till": "shop"}}
 ORIGINAL = "chat-router-client-till"
@@ -42,96 +41,18 @@ async def test_copy_is_renewed_with_the_original_and_has_no_owner(env):
     assert not [each for each in env.kube.writes if "Secret" in each]
 
 
-@pytest.mark.parametrize(
-    ("spec", "expected"),
-    [
-        ({}, set()),
-        ({"access": [{"principal": "*.news.client.forebay"}]}, set()),
-        ({"access": [{"principal": "till.news.client.forebay"}]}, {"till"}),
-        ({"clients": ["till"]}, {"till"}),
-    ],
-)
-async def test_exported_client_is_admitted_only_where_it_is_listed_or_named(env, spec, expected):
-    await applied(env, store(**spec), router(**TILL))
+@pytest.mark.parametrize(("clients", "expected"), [([], set()), (["till"], {"till"})])
+async def test_exported_client_is_admitted_only_where_it_is_listed(env, clients, expected):
+    await applied(env, store(clients=clients), router(**TILL))
     assert admitted(env) == expected
 
 
 @slow
-async def test_paused_service_stops_admitting_a_client_that_becomes_exported(env):
+async def test_unreachable_service_does_not_delay_a_copy(env):
     await applied(env, store(), router(clients=["till"]))
-    await applied(env, paused(store()), router(**TILL))
-    assert admitted(env) == set()
-
-
-@pytest.mark.parametrize(
-    "other",
-    [
-        pytest.param(store(), id="active"),
-        pytest.param(paused(store()), id="paused", marks=slow),
-        pytest.param(store(tls={"secretRef": {"name": "missing"}}), id="blocked", marks=slow),
-    ],
-)
-async def test_copy_is_withheld_until_the_pods_of_other_services_refuse_its_name(env, other):
-    await applied(env, store(), router(clients=["till"]))
-    env.service("shop", "store").reachable = False
-    await applied(env, other, router(**TILL))
-    assert (copies(env), admitted(env)) == (set(), {"till"})
-    assert env.condition(ROUTER, "chat", "Degraded") == ("True", "SecretNotWritten")
-    env.service("shop", "store").reachable = True
-    env.queue.put(SHOP)
-    await env.settle()
-    assert (copies(env), admitted(env)) == ({("shop", COPY)}, set())
-
-
-@slow
-async def test_restarted_operator_withholds_a_copy_until_it_has_reconciled_the_other_services(env):
-    await applied(env, store(), router(clients=["till"]))
-    env.apply(router(**TILL))
-    env.restart()
-    await env.reconciler.reconcile(CHAT, Depth.RECONCILE)
-    assert copies(env) == set()
-    await env.settle()
-    assert (copies(env), admitted(env)) == ({("shop", COPY)}, set())
-
-
-@slow
-async def test_existing_copy_is_renewed_while_a_new_one_would_be_withheld(env):
-    await applied(env, store(), router(**TILL))
-    before = env.kube.get(SECRET, COPY, "shop")["data"]
-    env.clock.advance(61 * DAY)
-    env.restart()
-    await env.reconciler.reconcile(CHAT, Depth.VERIFY)
-    assert before != env.kube.get(SECRET, COPY, "shop")["data"] == env.kube.get(SECRET, ORIGINAL)["data"]
-
-
-@slow
-async def test_unreachable_service_does_not_delay_a_new_name(env):
-    await applied(env, store())
     env.service("shop", "store").reachable = False
     await applied(env, router(**TILL))
     assert copies(env) == {("shop", COPY)}
-
-
-@slow
-@pytest.mark.parametrize("other", [store(), paused(store())], ids=["active", "paused"])
-async def test_status_names_a_refused_client_after_its_entry_is_removed(env, other):
-    await applied(env, store(), router(**TILL))
-    await applied(env, other, router(clientNamespaces=None))
-    assert env.kube.get(STORE, "shop")["status"]["refusedClients"] == ["till"]
-    await applied(env, router(clients=[]))
-    assert "refusedClients" not in env.kube.get(STORE, "shop")["status"]
-
-
-async def test_client_stays_restricted_until_its_exported_certificate_expires(env):
-    await applied(env, store(), router(**TILL), announcer(clients=["till"]))
-    env.delete(ROUTER, "chat")
-    await env.settle()
-    env.restart()
-    await env.settle()
-    assert (copies(env), admitted(env)) == (set(), set())
-    env.clock.advance(91 * DAY)
-    await env.verify()
-    assert admitted(env) == {"till"}
 
 
 @slow

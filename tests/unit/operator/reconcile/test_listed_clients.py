@@ -1,17 +1,20 @@
-"""A client's certificate is valid at every service of its namespace, until the client is removed."""
+"""A service admits only the clients that it lists, also while a change of it is held."""
 
 import pytest
 
-from forebay.api.access.expansion import expanded
+from forebay.api.access.policy import policy_of
 from forebay.api.manifests import read_object
 from forebay.hosting.service_methods import allowed_methods
-from forebay_operator.kube.kinds import ANNOUNCER, STORE
 from forebay_operator.queue import Depth
-from support.kube.listed_clients import PAUSED, admitted, applied, paused
+from support.kube.listed_clients import admitted, applied, paused
 from support.kube.operator_harness import SHOP, OperatorHarness, announcer, store
 
 PUBLISH = "forebay.store.v1.StoreService/Publish"
+PURGE = "forebay.store.v1.StoreService/Purge"
 SENDERS = {"principal": "@clients", "methods": ["role/sender"]}
+CALLERS = {name: f"{name}.news.client.forebay" for name in ("till", "panel", "new")} | {
+    "swarm": "swarm-announcer.news.svc"
+}
 
 
 @pytest.fixture
@@ -21,62 +24,60 @@ async def env():
     return harness
 
 
-async def test_client_of_another_service_is_admitted_without_a_further_secret(env):
-    await applied(env, announcer(clients=["panel", "new"]))
-    assert admitted(env) == {"till", "panel", "new"}
-    assert ("Secret", "news", "shop-store-client-panel") not in env.kube.objects
+def may_call(harness, method=PUBLISH):
+    """Return who may call a method, by the configuration that the Store's pods were sent."""
+    [manifest] = harness.service("shop", "store").document.manifests
+    policy = policy_of(read_object(manifest).resource)
+    return {caller for caller, name in CALLERS.items() if method in allowed_methods(policy, "Store", name)}
 
 
-async def test_restarted_operator_refuses_nobody(env):
+async def test_service_without_rules_admits_neither_another_service_nor_its_clients(env):
+    assert (admitted(env), may_call(env), may_call(env, PURGE)) == ({"till"}, {"till"}, {"till"})
+
+
+async def test_rule_admits_no_client_until_it_is_listed(env):
+    access = [SENDERS, {"principal": CALLERS["panel"]}]
+    await applied(env, store(clients=["till"], access=access))
+    assert may_call(env) == {"till"}
+    await applied(env, store(clients=["till", "panel"], access=access))
+    assert may_call(env, PURGE) == {"panel"}
+
+
+async def test_neither_a_restart_nor_the_clients_of_another_service_change_the_configuration(env):
     document = env.service("shop", "store").document
     env.restart()
     await env.reconciler.reconcile(SHOP, Depth.RECONCILE)
+    await applied(env, announcer(clients=["till", "new"]))
     assert env.service("shop", "store").document is document
 
 
 @pytest.mark.parametrize("form", [dict, paused], ids=["active", "paused"])
-async def test_removed_client_is_refused_although_another_service_lists_it(env, form):
-    await applied(env, form(store(clients=[])))
-    assert admitted(env) == {"panel"}
-    env.restart()
-    await env.settle()
-    assert admitted(env) == {"panel"}
+@pytest.mark.parametrize("access", [[], [SENDERS]])
+async def test_removed_client_is_refused_although_another_service_lists_it(env, form, access):
+    await applied(env, form(store(clients=[], access=access)))
+    assert may_call(env) == set()
 
 
-@pytest.mark.parametrize("is_paused", [False, True])
-async def test_deleting_a_service_ends_the_access_of_its_clients_at_the_others(env, is_paused):
-    env.annotate(STORE, "shop", **(PAUSED if is_paused else {}))
-    env.delete(ANNOUNCER, "swarm")
-    await env.settle()
-    assert admitted(env) == {"till"}
-
-
-async def test_paused_service_removes_clients_from_the_others_but_adds_none(env):
-    await applied(env, paused(announcer(clients=["new"])))
-    assert admitted(env) == {"till"}
-
-
-def may_publish(harness):
-    """Return the clients that may publish, by the rules that the Store's pods were sent."""
-    [manifest] = harness.service("shop", "store").document.manifests
-    rules = expanded(read_object(manifest).resource.spec.access, "Store", "news", clients=())
-    principals = {client: f"{client}.news.client.forebay" for client in ("till", "panel", "new")}
-    return {client for client, name in principals.items() if PUBLISH in allowed_methods(rules, "Store", name)}
-
-
-@pytest.mark.parametrize("form", [dict, paused], ids=["active", "paused"])
-@pytest.mark.parametrize("clients", [["till"], []])
-async def test_clients_word_excludes_the_clients_of_other_services(env, form, clients):
-    await applied(env, form(store(clients=clients, access=[SENDERS])))
-    assert may_publish(env) == set(clients)
-
-
-async def test_rule_beside_the_clients_word_still_admits_the_client_of_another_service(env):
-    await applied(env, store(clients=["till"], access=[SENDERS, {"principal": "panel.news.client.forebay"}]))
-    assert (admitted(env), may_publish(env)) == ({"till", "panel"}, {"till", "panel"})
-
-
-async def test_paused_service_keeps_the_role_of_its_clients_and_gives_it_to_no_new_one(env):
+async def test_pods_get_the_clients_word_expanded(env):
     await applied(env, store(clients=["till"], access=[SENDERS]))
-    await applied(env, paused(store(clients=["till", "panel", "new"], access=[SENDERS])))
-    assert may_publish(env) == {"till"}
+    [manifest] = env.service("shop", "store").document.manifests
+    assert manifest["spec"]["access"] == [SENDERS | {"principal": CALLERS["till"]}]
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [([SENDERS], [SENDERS]), ([SENDERS], []), ([], [SENDERS]), ([], [SENDERS | {"principal": "*"}])],
+)
+async def test_paused_service_keeps_only_what_the_old_and_the_new_rules_allow(env, before, after):
+    await applied(env, store(clients=["till"], access=before))
+    await applied(env, paused(store(clients=["till", "panel", "new"], access=after)))
+    assert (may_call(env), may_call(env, PURGE)) == ({"till"}, set())
+
+
+@pytest.mark.slow
+async def test_more_clients_than_rules_are_admitted_also_while_a_new_rule_is_held(env):
+    clients = [*(f"client-{number}" for number in range(120)), "till"]
+    await applied(env, store(clients=clients))
+    assert may_call(env, PURGE) == {"till"}
+    await applied(env, paused(store(clients=clients, access=[SENDERS | {"principal": "*.news.client.forebay"}])))
+    assert (may_call(env), may_call(env, PURGE)) == ({"till"}, set())

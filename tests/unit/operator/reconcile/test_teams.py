@@ -242,7 +242,13 @@ async def test_full_configuration_drops_a_user_whose_password_is_replaced(env, m
 
 
 async def test_paused_store_narrows_its_access_rules_and_never_widens_them(env):
-    for rules in ([{"principal": "admin"}], [], [{"principal": ""}], [{"principal": "admin"}, {"principal": "new"}]):
+    await env.applied(store(grants=[GRANT], access=[{"principal": "admin"}, {"principal": "old"}]))
+    for rules in (
+        [{"principal": "admin"}],
+        [{"principal": "*"}],
+        [{"principal": ""}],
+        [{"principal": "admin"}, {"principal": "new"}],
+    ):
         await env.applied(paused(store(grants=[GRANT], access=rules)))
         assert [each["principal"] for each in env.specs("Store")["shop"]["access"]] == ["admin"]
 

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from forebay.api.access.policy import OPEN, Policy, make_policy
 from forebay.api.v1alpha1 import AccessRule
 from forebay.runtime.errors import FieldError, PermissionDeniedError, UnauthenticatedError
 from forebay.runtime.grpc.open_calls import OpenCall
@@ -14,7 +15,8 @@ from forebay.store.access.principal import UNRESTRICTED
 from support.common.fake_clock import FakeClock
 from support.store.users import PASSWORD, read
 
-RULES = AccessRule(principal="kubectl"), AccessRule(principal="pods")
+RULES = Policy((AccessRule(principal="kubectl"), AccessRule(principal="pods")))
+DEFAULT = make_policy((), "Store", "shop", ["till"], in_cluster=True)
 GET = f"{SERVICE}/Get"
 
 
@@ -67,13 +69,17 @@ def test_caller_is_a_user_or_follows_the_access_rules_but_never_both(names, meth
 
 
 def test_certificate_of_a_removed_user_is_refused_even_without_access_rules():
-    assert [Server(rules=()).identify(name) for name in ("app.user.forebay", "app")] == ["refused", "unrestricted"]
+    assert [Server(rules=OPEN).identify(name) for name in ("app.user.forebay", "app")] == ["refused", "unrestricted"]
 
 
-@pytest.mark.parametrize(("name", "rules"), [("pods", RULES[:1]), ("operator", RULES), ("kubectl", RULES), ("app", ())])
+@pytest.mark.parametrize(
+    ("name", "rules"),
+    [("pods", DEFAULT), ("operator", RULES), ("kubectl", RULES), ("app", OPEN), ("till.shop.client.forebay", DEFAULT)],
+)
 def test_user_cannot_have_a_certificate_that_its_removal_would_leave_unrestricted(name, rules):
     callers = Server().callers
     callers.check_certificate(RULES, "app")
+    callers.check_certificate(DEFAULT, "app")
     callers.check_certificate(rules, "app.user.forebay")
     with pytest.raises(FieldError, match="would be unrestricted"):
         callers.check_certificate(rules, name)

@@ -198,12 +198,12 @@ CHANGES = {
     "devices revoked": (REVOKED, BY_DEVICE),
     "authority replaced": ({"secret": {"ca.crt": OTHER.pem}}, {"certificate"}),
     "authority added": ({"secret": {"ca.crt": CLIENTS.pem + OTHER.pem}}, set()),
+    "certificate name changed": ({"user": {"certificateName": "other"}}, {"certificate"}),
     "certificate required": ({"requires_certificate": True}, ALL - BY_CERTIFICATE),
 }
 """A change of the configuration, and the methods that it locks out."""
 NEW_USER_VERSIONS = {
     "permissions narrowed": ({"user": {"permissions": [{"virtualHost": "shop"}]}}, set()),
-    "certificate name changed": ({"user": {"certificateName": "other"}}, {"certificate"}),
     "fleet authority replaced": ({"secret": {"fleet": OTHER.pem}}, {"device certificate"}),
     "both passwords changed": ({"secret": {"first": b"a", "second": b"b"}}, {"password", "second password"}),
 }
