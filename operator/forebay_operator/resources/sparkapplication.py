@@ -23,6 +23,9 @@ CONFIGURATION = {
     "spark.kubernetes.driver.service.deleteOnTermination": "false",
     "spark.kubernetes.executor.disableConfigMap": "true",
     BLOCK_MANAGER: BLOCK_MANAGER_PORT,
+    # The driver sends storage keys to its executors. Spark generates a secret for each run.
+    "spark.authenticate": "true",
+    "spark.network.crypto.enabled": "true",
 }
 IPV6 = {"spark.kubernetes.driver.service.ipFamilies": "IPv6"}
 """The Spark setting for IPv6 clusters.

@@ -211,3 +211,9 @@ def test_service_of_the_driver_has_the_address_family_of_pods(monkeypatch, addre
     monkeypatch.setenv("POD_IP", address)
     configuration = spark_application(spark_run(), spark_settings())["spec"]["sparkConf"]
     assert configuration.get("spark.kubernetes.driver.service.ipFamilies") == family
+
+
+@pytest.mark.parametrize("key", ["spark.authenticate", "spark.network.crypto.enabled"])
+def test_traffic_between_driver_and_executors_is_protected_unless_the_user_declines(key):
+    assert build_application()["spec"]["sparkConf"][key] == "true"
+    assert build_application(sparkConf={key: "false"})["spec"]["sparkConf"][key] == "false"

@@ -44,6 +44,8 @@ spec:
     spark.kubernetes.driver.service.deleteOnTermination: 'false'
     spark.kubernetes.executor.disableConfigMap: 'true'
     spark.blockManager.port: '7079'
+    spark.authenticate: 'true'
+    spark.network.crypto.enabled: 'true'
   restartPolicy:
     type: OnFailure
     onFailureRetries: 2
