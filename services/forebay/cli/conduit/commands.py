@@ -90,7 +90,10 @@ ConnectOption = Annotated[
 ZenohListenOption = Annotated[
     list[str] | None,
     typer.Option(
-        "--zenoh-listen", metavar="ENDPOINT", help="Endpoint on which to accept zenoh connections. May be repeated."
+        "--zenoh-listen",
+        metavar="ENDPOINT",
+        help="Endpoint on which to accept zenoh connections. May be repeated. "
+        "Default with --connect: none, unless --zenoh-config is given.",
     ),
 ]
 ModeOption = Annotated[

@@ -65,7 +65,10 @@ class ZenohSettings:
     mode: str = ""
     """The zenoh mode: `peer` or `client`."""
     connect: tuple[str, ...] = ()
-    """Endpoints to connect to, such as `tcp/router.example.com:7447`."""
+    """Endpoints to connect to, such as `tcp/router.example.com:7447`.
+
+    With these, and without `listen` or `file`, the session neither listens nor scouts by multicast.
+    """
     listen: tuple[str, ...] = ()
     """Endpoints to listen on."""
 

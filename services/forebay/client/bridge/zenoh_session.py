@@ -146,6 +146,10 @@ def configuration(settings: ZenohSettings) -> zenoh.Config:
     """Build the zenoh configuration. Raises `BridgeSettingError`."""
     try:
         config = zenoh.Config.from_file(settings.file) if settings.file else zenoh.Config()
+        if settings.connect and not (settings.listen or settings.file):
+            # By default, zenoh would serve the conduit network to anyone who connects or answers a multicast.
+            config.insert_json5("listen/endpoints", "[]")
+            config.insert_json5("scouting/multicast/enabled", "false")
         if settings.mode:
             config.insert_json5("mode", json.dumps(settings.mode))
         for key, endpoints in (("connect", settings.connect), ("listen", settings.listen)):

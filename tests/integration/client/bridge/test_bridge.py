@@ -5,6 +5,7 @@ import json
 import time
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 
+import psutil
 import pytest
 import zenoh
 
@@ -298,3 +299,21 @@ async def test_samples_from_zenoh_are_logged_while_no_conduit_peer_is_connected(
 
     await eventually(is_logged)
     assert bridge.counters.unmatched == bridge.counters.inward
+
+
+async def test_bridge_that_only_connects_forwards_without_opening_a_port(stack, device, endpoint):
+    def listening():
+        return {each.laddr for each in psutil.Process().net_connections("tcp") if each.status == psutil.CONN_LISTEN}
+
+    router = await stack.enter_async_context(program(endpoint))
+    before = listening()
+    await start_bridge(stack, ZenohSettings(connect=(endpoint,)), device)
+    await wait_for_subscribers(device, "/plant/oven")
+    publisher = device.publisher("/plant/oven")
+
+    async def has_arrived():
+        await publisher.deliver([b"180"])
+        return not router.received.empty()
+
+    await eventually(has_arrived)
+    assert listening() == before

@@ -27,6 +27,19 @@ def test_bridge_accepts_patterns_that_do_not_overlap():
     assert BridgeSettings(outward=("/a/**", "/b/*", "/c"), prefix="site/one").outward == ("/a/**", "/b/*", "/c")
 
 
+def test_bridge_that_is_told_only_where_to_connect_neither_listens_nor_scouts():
+    config = configuration(ZenohSettings(connect=("tcp/a:1",)))
+    assert (config.get_json("listen/endpoints"), config.get_json("scouting/multicast/enabled")) == ("[]", "false")
+
+
+def test_listen_endpoint_or_file_restores_the_defaults_of_zenoh(tmp_path):
+    (file := tmp_path / "zenoh.json5").write_text("{}")
+    for options in ({"listen": ("tcp/127.0.0.1:0",)}, {"file": file}):
+        config = configuration(ZenohSettings(connect=("tcp/a:1",), **options))
+        assert "tcp/" in config.get_json("listen/endpoints")
+        assert config.get_json("scouting/multicast/enabled") != "false"
+
+
 def test_zenoh_options_override_the_configuration_file(tmp_path):
     file = tmp_path / "zenoh.json5"
     file.write_text("{mode: 'router', connect: {endpoints: ['tcp/a:1']}, scouting: {multicast: {enabled: false}}}")
