@@ -5,7 +5,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from aiohttp import web
+
 from forebay.announcer.configuration import AnnouncerEnvironment, Selection, select
+from forebay.announcer.frontends.stats_page import PATH
 from forebay.announcer.persistence.job_store import describe_owner
 from forebay.announcer.service_metrics import service_metrics
 from forebay.announcer.servicer import SERVICE, AnnouncerServicer
@@ -20,10 +23,11 @@ from forebay.spill.resource import planned_url
 from forebay.spill.service import SpillingService
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Mapping, Sequence
     from pathlib import Path
 
     import grpc
+    from aiohttp.typedefs import Handler
     from prometheus_client.metrics_core import Metric
 
     from forebay.runtime.base_service import NamespacedName, Violations
@@ -59,6 +63,16 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
         """Add the gRPC service, and return its name."""
         add_AnnouncerServiceServicer_to_server(self._servicer, server)
         return [SERVICE]
+
+    def pages(self) -> Mapping[str, Handler]:
+        """Return the handler of the full `/stats` page."""
+        return {PATH.decode(): self._stats}
+
+    async def _stats(self, request: web.Request) -> web.Response:
+        if self._tracker is None:
+            raise web.HTTPServiceUnavailable(text="the Announcer has no valid configuration yet: see /readyz\n")
+        page = self._tracker.full_stats(request.rel_url.raw_query_string.encode(errors="replace"))
+        return web.Response(body=page.body, status=page.status, headers={"Content-Type": page.content_type.decode()})
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         managed_url = self._environment.managed_url

@@ -107,6 +107,8 @@ class Tracker:
         self.refusals = Refusals(clock, DEGRADATIONS)
         self.handler.is_due, self.handler.on_refusal = self.dispatcher.is_due, self._record_refusal
         self.listeners = Listeners(self.handler, {PATH: StatsPage(self.status, clock)}, self.refusals, clock)
+        self.full_stats = StatsPage(self.status, clock, has_details=True)
+        """The `/stats` page of the health port."""
         self.grpc_handler = GrpcHandler(self.handler)
         self.largest = LargestSwarms(self.table)
         self.jobs: JobStore | None = None

@@ -1,8 +1,12 @@
-"""The tracker's `/stats` page, as HTML or JSON. It never shows the passkeys in forwarder URLs."""
+"""The tracker's `/stats` page, as HTML or JSON.
+
+The tracker's own port serves only totals, and the health port the full page. Neither shows passkeys in forwarder URLs.
+"""
 
 from __future__ import annotations
 
 import json
+from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import parse_qs, urlsplit
@@ -12,7 +16,6 @@ from forebay.announcer.forwarding.status import ForwarderStatus
 from forebay.announcer.frontends.announce_handler import DEFAULT_MIN_INTERVAL
 from forebay.announcer.frontends.http_response import Page
 from forebay.announcer.messages import tracker_origin
-from forebay.api.v1alpha1 import TorrentListMode
 from forebay.runtime.monitoring.status_page import Badge, Health, Table, render_status_page
 
 if TYPE_CHECKING:
@@ -33,6 +36,8 @@ MAX_FORWARDERS = 500
 PAUSED = "PAUSED"
 """The condition shown for a forwarder with `spec.pause` set."""
 Json = dict[str, Any]
+_NO_DETAILS: Json = {"disabled_forwarders": [], "forwarders": [], "scheduled_announces": [], "hash_peer_stats": {}}
+"""The fields that the public page leaves empty. An info hash is enough to fetch a torrent and its peers."""
 _DISPLAY_ORDER = [ForwarderCondition.DISABLED, ForwarderCondition.SUSPENDED, ForwarderCondition.ENABLED]
 _HEALTH = {"DISABLED": Health.FAILED, "SUSPENDED": Health.WARNING, "ENABLED": Health.OK, PAUSED: Health.IDLE}
 
@@ -40,8 +45,14 @@ _HEALTH = {"DISABLED": Health.FAILED, "SUSPENDED": Health.WARNING, "ENABLED": He
 class StatsPage:
     """Serves `/stats`, calling `get_status` at most once per second."""
 
-    def __init__(self, get_status: Callable[[], TrackerStatus], clock: Clock) -> None:
+    def __init__(self, get_status: Callable[[], TrackerStatus], clock: Clock, *, has_details: bool = False) -> None:
+        """Create the page. Only with `has_details` does it name torrents and upstream trackers."""
         self._get_status = get_status
+        self._has_details = has_details
+        self._writers: dict[str, Callable[[Json], Page]] = {
+            "html": partial(_html, has_details=has_details),
+            "json": _json,
+        }
         self._clock = clock
         self._stats: Json = {}
         self._pages: dict[str, Page] = {}
@@ -50,13 +61,15 @@ class StatsPage:
     def __call__(self, query: bytes) -> Page:
         """Return the page for a query string, in which `format` may be `html` or `json`."""
         page_format = parse_qs(query.decode("latin-1")).get("format", ["html"])[-1]
-        if page_format not in _WRITERS:
+        if page_format not in self._writers:
             return Page(b"format must be html or json\n", status=HTTPStatus.BAD_REQUEST)
         now = self._clock.monotonic()
         if now >= self._expires:
-            self._stats, self._pages, self._expires = stats_json(self._get_status()), {}, now + CACHE_SECONDS
+            stats = stats_json(self._get_status())
+            self._stats = stats if self._has_details else stats | _NO_DETAILS
+            self._pages, self._expires = {}, now + CACHE_SECONDS
         if page_format not in self._pages:
-            self._pages[page_format] = _WRITERS[page_format](self._stats)
+            self._pages[page_format] = self._writers[page_format](self._stats)
         return self._pages[page_format]
 
 
@@ -64,17 +77,15 @@ def _json(stats: Json) -> Page:
     return Page(json.dumps(stats, indent=1).encode() + b"\n", b"application/json")
 
 
-def _html(stats: Json) -> Page:
-    tables = [table(stats) for table in (_queue, _forwarders, _scheduled, _swarms, _requests, _largest)]
+def _html(stats: Json, *, has_details: bool) -> Page:
+    full = (_queue, _forwarders, _scheduled, _swarms, _requests, _largest)
+    tables = [table(stats) for table in (full if has_details else (_queue, _swarms, _requests))]
     alerts = [
         Badge(f"Forwarder {item['name']} is {item['condition'].lower()}: {_reason(item)}", _HEALTH[item["condition"]])
         for item in stats["forwarders"]
         if _HEALTH[item["condition"]] in (Health.FAILED, Health.WARNING)
     ]
     return Page(render_status_page("Tracker", tables, alerts=alerts).encode(), b"text/html; charset=utf-8")
-
-
-_WRITERS = {"html": _html, "json": _json}
 
 
 def _queue(stats: Json) -> Table:
@@ -192,8 +203,6 @@ class TrackerStatus(NamedTuple):
 def stats_json(status: TrackerStatus) -> Json:
     """Return the JSON form of the page. Times are in seconds unless a key says otherwise."""
     queue, counters = status.queue, status.queue.counters
-    # An info hash is enough to fetch a torrent, so the hashes on an allow list are not published.
-    is_private = status.spec.torrents.mode is TorrentListMode.ALLOW
     ordered = sorted(
         status.forwarders, key=lambda forwarder: (_DISPLAY_ORDER.index(forwarder.condition), forwarder.name)
     )
@@ -220,15 +229,13 @@ def stats_json(status: TrackerStatus) -> Json:
         ],
         "scheduled_announces": [
             {
-                "info_hash": "" if is_private else job.info_hash.hex(),
+                "info_hash": job.info_hash.hex(),
                 "forwarder": job.forwarder,
                 "time_to_exec": round(job.time_to_execution, 1),
             }
             for job in queue.next_scheduled
         ],
-        "hash_peer_stats": {
-            info_hash.hex(): _swarm(swarm) for info_hash, swarm in ([] if is_private else status.largest)
-        },
+        "hash_peer_stats": {info_hash.hex(): _swarm(swarm) for info_hash, swarm in status.largest},
         "queue_depth": queue.depth,
         "queue_capacity": queue.capacity,
         "queue_fill_pct": round(queue.fill, 2),

@@ -28,7 +28,7 @@ async def server(make_announcer, tracker):
 
 async def get_page(server, query=""):
     """Status, media type and text of the page."""
-    url = f"http://127.0.0.1:{server.port}/stats{query}"
+    url = f"http://127.0.0.1:{server.health_port}/stats{query}"
     async with aiohttp.ClientSession() as http, http.get(url) as response:
         return response.status, response.content_type, await response.text()
 
@@ -37,7 +37,7 @@ async def wait_for_stats(server, ready):
     """Poll the JSON stats until `ready` accepts them."""
 
     async def poll():
-        url = URL(f"http://127.0.0.1:{server.port}/stats?format=json")
+        url = URL(f"http://127.0.0.1:{server.health_port}/stats?format=json")
         async with aiohttp.ClientSession() as http, http.get(url) as response:
             stats = await response.json()
         return stats if ready(stats) else None
@@ -81,3 +81,13 @@ async def test_unknown_stats_format_returns_400_and_unknown_path_404(server):
     url = URL(f"http://127.0.0.1:{server.port}/{quote_from_bytes(b'stat')}", encoded=True)
     async with aiohttp.ClientSession() as http, http.get(url) as response:
         assert response.status == 404
+
+
+async def test_port_of_the_tracker_shows_only_totals(server, tracker):
+    await announce(server)
+    await wait_for_stats(server, lambda stats: stats["hash_peer_stats"])
+    async with aiohttp.request("GET", f"http://127.0.0.1:{server.port}/stats?format=json") as response:
+        stats = await response.json()
+    assert stats["tracked_hashes"] == 1
+    assert padded_id("torrent").hex() not in str(stats)
+    assert f"127.0.0.1:{tracker.port}" not in str(stats)

@@ -89,7 +89,7 @@ class TableParser(HTMLParser):
 
 
 def html(source, clock=None):
-    return TableParser(StatsPage(source.read_status, clock or FakeClock())(b""))
+    return TableParser(StatsPage(source.read_status, clock or FakeClock(), has_details=True)(b""))
 
 
 def with_forwarders(*specs):
@@ -210,19 +210,19 @@ def test_swarm_stats_count_local_and_upstream_peers_separately():
 
 def test_format_json_returns_the_stats_as_json():
     source = StatusSource()
-    page = StatsPage(source.read_status, FakeClock())(b"format=json")
+    page = StatsPage(source.read_status, FakeClock(), has_details=True)(b"format=json")
     assert (page.status, page.content_type) == (HTTPStatus.OK, b"application/json")
     assert json.loads(page.body) == source.stats_json
 
 
 def test_unknown_format_gets_400_naming_the_valid_formats():
-    page = StatsPage(StatusSource().read_status, FakeClock())(b"format=<xml>")
+    page = StatsPage(StatusSource().read_status, FakeClock(), has_details=True)(b"format=<xml>")
     assert page == (b"format must be html or json\n", b"text/plain", HTTPStatus.BAD_REQUEST)
 
 
 @pytest.mark.parametrize("query", [b"", b"format=html", b"other=1", b"%ff&&=", b"format"])
 def test_stats_page_defaults_to_html(query):
-    page = StatsPage(StatusSource().read_status, FakeClock())(query)
+    page = StatsPage(StatusSource().read_status, FakeClock(), has_details=True)(query)
     assert page.content_type == b"text/html; charset=utf-8"
     assert page.body.startswith(b"<!DOCTYPE html>")
 
@@ -257,7 +257,7 @@ def test_stats_page_has_rows_for_forwarders_and_scheduled_jobs():
 def test_tracker_failure_reason_is_html_escaped():
     source = with_forwarders(spec("one", "http://t.example/<b>"))
     source.harness.core.forwarders.get("one").disable(FailureCause.FAILURE_REASON, "<script>alert('x')</script>&amp;")
-    page = StatsPage(source.read_status, FakeClock())(b"")
+    page = StatsPage(source.read_status, FakeClock(), has_details=True)(b"")
     assert b"<script" not in page.body
     assert b'<td class="state failed">disabled</td>' in page.body
     assert b'<p class="callout failed">Forwarder one is disabled: &lt;script' in page.body
@@ -268,14 +268,14 @@ def test_tracker_failure_reason_is_html_escaped():
 def test_stats_page_hides_url_passkeys(query):
     source = with_forwarders(spec("one", f"http://me:{KEY}@t.example/{KEY}/announce?passkey={KEY}"))
     source.paused = [spec("off", f"https://t.example/announce?passkey={KEY}")]
-    page = StatsPage(source.read_status, FakeClock())(query)
+    page = StatsPage(source.read_status, FakeClock(), has_details=True)(query)
     assert b"http://t.example" in page.body
     assert KEY.encode() not in page.body
 
 
 def test_stats_page_is_cached_for_one_second():
     source, clock = StatusSource(), FakeClock()
-    page = StatsPage(source.read_status, clock)
+    page = StatsPage(source.read_status, clock, has_details=True)
     first = page(b"")
     assert page(b"format=html") is first
     page(b"format=json")
@@ -287,18 +287,18 @@ def test_stats_page_is_cached_for_one_second():
     assert source.reads == 2
 
 
-def test_stats_hide_info_hashes_in_allow_list_mode():
-    source = StatusSource(DispatcherHarness())
+@pytest.mark.parametrize("query", [b"", b"format=json"])
+def test_public_page_has_totals_but_names_no_torrent_and_no_upstream_tracker(query):
+    source = StatusSource(DispatcherHarness(forwarders=2))
     source.harness.handle_announce("secret")
     source.harness.work(failure(wait=120.0))
+    source.harness.core.forwarders.get("f1").disable(FailureCause.FAILURE_REASON, "unknown passkey")
     source.table.announce(announce(torrent="secret"), 1000.0)
-    assert padded_id("secret").hex() in str(source.stats_json)
-    source.spec = AnnouncerSpec.model_validate(
-        {"torrents": {"mode": "allow", "infoHashes": [padded_id("secret").hex()]}}
-    )
-    assert padded_id("secret").hex() not in str(source.stats_json)
-    assert source.stats_json["tracked_hashes"] == 1
-    assert len(source.stats_json["scheduled_announces"]) == 1
+    full = StatsPage(source.read_status, FakeClock(), has_details=True)(query).body.decode()
+    public = StatsPage(source.read_status, FakeClock())(query).body.decode()
+    for detail in (padded_id("secret").hex(), "tracker.example", "unknown passkey", "f0"):
+        assert (detail in full, detail in public.partition("</style>")[2 if query == b"" else 0]) == (True, False)
+    assert ('"tracked_hashes": 1' if query else "torrents") in public
 
 
 def test_a_refusal_is_shown_as_the_last_error_of_a_working_forwarder():
