@@ -28,6 +28,24 @@ async def store(server):
     return server
 
 
+@pytest.mark.quick
+async def test_loopback_only_user_needs_a_local_host_and_origin(store):
+    async def status(user, **headers):
+        url = f"http://{user}:{user}@127.0.0.1:{store.listen('management')}/api/queues/%2F/orders"
+        async with aiohttp.request("GET", url, headers=headers) as response:
+            return response.status
+
+    store.users["guest"]["loopbackOnly"] = True
+    await store.applied()
+    assert await status("guest", Host="localhost:1", Origin="http://[::1]:3000") == 200
+    assert await status("guest", Host="proxy.example") == 401
+    async with store.client() as client:
+        problems = [event.message async for event in client.client_events()]
+    assert "Host 'proxy.example' is not local: use a StoreUser without" in " ".join(problems)
+    assert await status("guest", Origin="https://pages.example") == 401
+    assert await status("keda", Host="proxy.example", Origin="https://pages.example") == 200
+
+
 async def test_queue_has_its_counts_and_rates(store):
     with connect(store) as connection:
         channel = connection.channel()

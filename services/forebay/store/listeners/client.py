@@ -39,6 +39,10 @@ class Client(Protocol):
         """
         ...
 
+    def distrust_address(self, problem: str) -> None:
+        """Stop counting a client on loopback as local. `problem` is logged if a `loopbackOnly` user is then refused."""
+        ...
+
     def has_password(self, name: str) -> bool:
         """Return whether `name` is the login name of a user or device that has a password."""
         ...

@@ -126,7 +126,7 @@ class Connection(asyncio.Protocol):
         self.is_local = address.is_loopback
         """Whether the client counts as local, and so may log in as a `loopbackOnly` user."""
         self.origin_problem = ""
-        """Error text for a WebSocket client on loopback whose `Origin` is not trusted; otherwise empty.
+        """Error text for an HTTP client on loopback whose `Origin` or `Host` is not trusted; otherwise empty.
 
         Such a client does not count as local, so it cannot log in as a `loopbackOnly` user.
         """
@@ -222,6 +222,11 @@ class Connection(asyncio.Protocol):
         """Return whether `name` is the login name of a user or device that has a password."""
         return self._owner.authenticator.has_password(name)
 
+    def distrust_address(self, problem: str) -> None:
+        """Stop counting a client on loopback as local. See `Client`."""
+        if self.is_local:
+            self.is_local, self.origin_problem = False, problem
+
     async def login_anonymously(self, name: str) -> Principal:
         """Log in as `name`, the user for clients without credentials. See `Client`."""
         async with self._logging_in():
@@ -244,7 +249,7 @@ class Connection(asyncio.Protocol):
                 self.refused(error.reason, error.message)
             await asyncio.sleep(FAILURE_SECONDS)
             # Such a page gets the same answer for every cause, or it could find out which users exist.
-            raise (_page_refused() if self.origin_problem else login_refused()) from None
+            raise (_page_refused(self.listener) if self.origin_problem else login_refused()) from None
 
     def opened(self, virtual_host: str) -> None:
         """Complete the handshake. See `Client`."""
@@ -434,8 +439,11 @@ def login_refused() -> UnauthenticatedError:
     return UnauthenticatedError(problem, reason="LOGIN_FAILED")
 
 
-def _page_refused() -> UnauthenticatedError:
-    problem = "the login was refused: check the listener's allowedOrigins, and the credentials"
+def _page_refused(listener: str) -> UnauthenticatedError:
+    advice = (
+        "use a StoreUser without loopbackOnly" if listener == "management" else "check the listener's allowedOrigins"
+    )
+    problem = f"the login was refused: {advice}, and check the credentials"
     return UnauthenticatedError(f"{problem}; `forebay store client-events` shows the cause", reason=ORIGIN_REFUSED)
 
 

@@ -1,4 +1,4 @@
-"""Decides how far the web page behind a WebSocket connection is trusted. No I/O."""
+"""Decides how far the web page behind a WebSocket connection or a management request is trusted. No I/O."""
 
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -39,8 +39,23 @@ def trust_of(origin: str | None, host: str, allowed: Iterable[str]) -> PageTrust
         return PageTrust()
     # Libraries such as paho name the server itself. So does a page whose DNS name was rebound to a loopback address.
     is_own = page is not None and page == _parse(f"{page.scheme}://{host}")
-    is_local = page is not None and Address(page.host, 0).is_loopback
+    is_local = _is_local(page)
     return PageTrust(connect=is_own or not listed, address=is_local, certificate=is_own or is_local)
+
+
+def management_problem(origin: str | None, host: str | None) -> str:
+    """Return why a management request from loopback does not count as local, or "" if it does.
+
+    Another `Host` shows that a proxy has forwarded the request, or that a page's DNS name was rebound to loopback.
+    """
+    for header, value, url in (("Host", host, f"http://{host}"), ("Origin", origin, origin or "")):
+        if value is not None and not _is_local(_parse(url)):
+            return f"the request's {header} {value!r:.300} is not local: use a StoreUser without spec.loopbackOnly"
+    return ""
+
+
+def _is_local(page: _Origin | None) -> bool:
+    return page is not None and Address(page.host, 0).is_loopback
 
 
 def _parse(text: str) -> _Origin | None:

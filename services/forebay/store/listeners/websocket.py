@@ -206,9 +206,8 @@ class WebSocket(ClientProtocol):
         elif not trust.connect:
             self._reject(HTTPStatus.FORBIDDEN, self._origin_problem(), ORIGIN_REFUSED)
         else:
-            if self._client.is_local and not trust.address:
-                self._client.is_local = False
-                self._client.origin_problem = self._origin_problem()
+            if not trust.address:
+                self._client.distrust_address(self._origin_problem())
             self._client.has_certificate &= trust.certificate
             self._socket.write(handshake.send(events.AcceptConnection(subprotocol)))
             self._framed = FramedTransport(self._socket, self._protocol, self._refuse_frame)

@@ -25,6 +25,7 @@ from forebay.store.broker.arguments import MAX_BRACKETS
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.listeners.client import Client, ClientProtocol
+from forebay.store.listeners.origins import management_problem
 from forebay.store.management.listing import shaped
 from forebay.store.management.routes import Json, Reply, Request, Route
 
@@ -195,6 +196,8 @@ async def _answer(broker: Broker, route: Route, request: web.Request) -> web.Res
     client = _client_of(request)
     credentials = parse_credentials(request.headers.get(hdrs.AUTHORIZATION, ""))
     content = await request.read()  # Before `opened`, which ends the handshake's deadline.
+    if problem := management_problem(request.headers.get(hdrs.ORIGIN), request.headers.get(hdrs.HOST)):
+        client.distrust_address(problem)
     principal = await client.login(*credentials)
     if principal.device:
         raise errors.PermissionDeniedError("a device may use only MQTT: log in as another StoreUser")
