@@ -127,6 +127,7 @@ class EmbeddedValkey:
         If the server fails to start and its append-only file can be repaired, it is started once more.
         """
         self.directory.mkdir(parents=True, exist_ok=True)
+        self.directory.chmod(0o700)  # The files hold messages, and Valkey makes them readable by all.
         with _open_lock(self.directory / LOCK) as lock:
             await _take_over(lock, self.directory)
             (self._sockets / OWNER).write_text(_identity(self.directory))

@@ -225,6 +225,8 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
             f"{data} is in use by {holder}", "Stop that process, or specify another directory with --data."
         )
     try:
+        if (data / "valkey").is_dir():  # It may also hold the messages of Spills that no longer run.
+            (data / "valkey").chmod(0o700)
         if config.broker:
             config.broker.check_data()
             config.broker.check_ports()

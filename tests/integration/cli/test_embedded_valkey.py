@@ -65,6 +65,14 @@ async def test_valkey_startup_failure_reports_the_cause_and_the_log_path(tmp_pat
     await valkey.stop()
 
 
+async def test_other_accounts_cannot_read_the_files_of_valkey(tmp_path):
+    tmp_path.chmod(0o755)
+    valkey = EmbeddedValkey(tmp_path, LIMITS)
+    await valkey.wait_ready()
+    await valkey.stop()
+    assert tmp_path.stat().st_mode & 0o777 == 0o700
+
+
 async def test_killed_valkey_is_restarted_with_its_data(valkey):
     await valkey.wait_ready()
     async with Redis(unix_socket_path=str(valkey.socket), protocol=2) as client:
