@@ -1,6 +1,6 @@
 """Computes the addresses at which services reach each other."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -40,11 +40,9 @@ def certificate_name(directory: Path) -> str:
     return next((name.replace("*", "console") for name in names if ":" not in name), "")
 
 
-def names_by_address(
-    resources: Iterable[ServiceResource], address_of: Callable[[ServiceResource], str] = grpc_address
-) -> dict[str, str]:
+def names_by_address(resources: Iterable[ServiceResource]) -> dict[str, str]:
     """Return the kind and name of local services, by gRPC address."""
-    return {address_of(resource): f"{resource.kind} {resource.metadata.name}" for resource in resources}
+    return {grpc_address(resource): f"{resource.kind} {resource.metadata.name}" for resource in resources}
 
 
 def cluster_address(resource: ServiceResource, replica: int | None) -> str:

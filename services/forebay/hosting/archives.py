@@ -216,7 +216,7 @@ async def run_archives(
 
     `on_read` is called with the manifests whenever they are read again.
     """
-    archives = LocalArchives(group.resources, config.hosting)
+    archives = LocalArchives(group.resources, group.hosting)
     task = asyncio.ensure_future(archives.follow(group, config.files, on_read))
     try:
         yield archives

@@ -8,8 +8,8 @@ from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.hosting.addresses import certificate_name, grpc_address, join_host_port
 from forebay.hosting.service_kind import service_kind
 from forebay.runtime import DrainSettings, GrpcSettings, HostSettings
-from forebay.runtime.network.address import parse_address
 from forebay.runtime.network.dual_stack import EVERYWHERE
+from forebay.util.private_sockets import DIRECTORY
 
 
 @dataclass(frozen=True)
@@ -31,17 +31,25 @@ class HostOptions:
 
     Those callers must log in with a password. Empty if there is none.
     """
-    require_login: bool = False
-    """Whether a Store's gRPC callers must log in on loopback too. With TLS, loopback is never trusted anyway."""
+    require_login: bool | None = None
+    """Whether a Store's gRPC callers must log in on loopback too. If None, that depends on the Store's users.
+
+    With TLS, loopback is never trusted anyway.
+    """
+    sockets: frozenset[tuple[str, str, str]] = frozenset()
+    """The identities of the Stores that have a private socket although `require_login` is not true."""
+
+    def socket_path(self, resource: ServiceResource) -> Path:
+        """Return where a Store's private socket would be."""
+        return self.data.absolute() / DIRECTORY / f"{resource.metadata.namespace}.{resource.metadata.name}"
 
     def trusted_socket(self, resource: ServiceResource) -> Path | None:
-        """Return the path of the Unix socket on which a Store accepts calls without a login.
+        """Return the path of the Unix socket on which a Store accepts calls without a login, if it has one."""
+        has_socket = self._forces_login(resource) or resource.identity in self.sockets
+        return self.socket_path(resource) if has_socket else None
 
-        Returns None unless logins are required on loopback and TLS is off.
-        """
-        if self.tls or not (self.require_login and isinstance(resource, Store)):
-            return None
-        return self.data.absolute() / "sockets" / f"{resource.metadata.namespace}.{resource.metadata.name}"
+    def _forces_login(self, resource: ServiceResource) -> bool:
+        return bool(self.require_login) and not self.tls and isinstance(resource, Store)
 
     def local_address(self, resource: ServiceResource) -> str:
         """Return the gRPC address at which programs on this machine can call a service without logging in.
@@ -58,20 +66,6 @@ class HostOptions:
         """
         name = certificate_name(self.tls) if self.tls else ""
         return f"{name}@{grpc_address(resource)}" if name else self.local_address(resource)
-
-    def describe_trust(self, resource: ServiceResource) -> str:
-        """Return a startup notice that says who may call a Store without a login.
-
-        It is empty with TLS, where nobody may.
-        """
-        if self.tls:
-            return ""
-        if self.trusted_socket(resource):
-            return f"gRPC clients must log in, except on the private socket {self.local_address(resource)}."
-        trusted = "gRPC clients on this machine, including a proxy and its callers, need no login"
-        if self.insecure and not parse_address(self.settings(resource).grpc.listen).is_loopback and not self.login_host:
-            trusted = "gRPC clients need no login, also on other machines"
-        return f"{trusted}. To change that, add --require-login."
 
     def directory(self, resource: ServiceResource) -> Path:
         """Return the data directory of a service."""
@@ -96,6 +90,7 @@ class HostOptions:
                 limits_each_connection=isinstance(resource, Store),
                 requires_login=bool(self.login_host),
                 login_listen=self._login_listen(resource),
+                trusts_loopback=not self._forces_login(resource),
                 trusted_socket=self.trusted_socket(resource),
             ),
             http=self.http or join_host_port(listeners.health.address or default, listeners.health.port),

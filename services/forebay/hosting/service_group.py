@@ -5,29 +5,32 @@ import os
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
 
 import structlog
 
 from forebay.api import ApiError, Manifests, read_files, with_uids
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.api.v1alpha1 import Spill
+from forebay.api.v1alpha1 import Spill, Store
 from forebay.hosting.addresses import grpc_address, names_by_address, nntp_host, service_aliases
 from forebay.hosting.data_directories import warn_of_unused
 from forebay.hosting.default_broker import DefaultBroker
 from forebay.hosting.defaults import Risk, summarize, unchosen_defaults
 from forebay.hosting.documents import build_document, next_revision
 from forebay.hosting.host_options import HostOptions
+from forebay.hosting.local_logins import has_remote_user
 from forebay.hosting.local_services import recorded
 from forebay.hosting.managed_spills import EmbeddedValkeys, spill_of
 from forebay.hosting.revocations import read_stated
 from forebay.hosting.service_kind import service_kind, service_resources
 from forebay.hosting.shutdown_limit import limit_shutdown
 from forebay.outfeed import OutfeedEnvironment
-from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Service, serve
+from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, ResourceResult, Service, serve
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.config.narrowing import narrowed
 from forebay.runtime.errors import FailedPreconditionError
+from forebay.util import private_sockets
 from forebay.util.command_errors import InputError
 
 ServiceSelector = Callable[[Manifests], Sequence[ServiceResource]]
@@ -68,6 +71,16 @@ class DelayedHost(Host):
         self.released.set()
         self.started = asyncio.Event()
         self._newest = document
+        self.check_users: Callable[[ConfigDocument], None] = lambda document: None
+        """A function that is given each configuration before it is applied."""
+
+    def require_login(self) -> None:
+        """Make callers without TLS log in on loopback too, until the process ends."""
+        self._call_guard.authorizer.trusts_loopback = False
+
+    async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
+        self.check_users(document)
+        return await super()._apply(document)
 
     @property
     def document(self) -> ConfigDocument:
@@ -108,9 +121,40 @@ class ServiceGroup:
         self.resources = {resource.identity: resource for resource in select(manifests)}
         warn_of_unused([config.hosting.directory(service) for service in service_resources(manifests)])
         document = build_document(manifests, next_revision(config.hosting.data))
+        private_sockets.remove_links(config.hosting.data)
+        self.hosting = replace(config.hosting, sockets=frozenset(self._stores_with_sockets(document)))
+        """The hosting options, with the private sockets that the Stores have."""
+        self.login_stores: set[Identity] = set()
+        """The Stores whose gRPC clients must log in on loopback, although they have no TLS."""
         self.hosts: dict[Identity, DelayedHost] = {
             identity: self._host(resource, document) for identity, resource in self.resources.items()
         }
+        for store in self._plain_stores():
+            self.hosts[store.identity].check_users = partial(self._check_users, store)
+            self._check_users(store, document)
+
+    def _plain_stores(self) -> list[Store]:
+        """Return the Stores without TLS that require a login on loopback, or would if they had users."""
+        hosting = self._config.hosting
+        if hosting.tls or hosting.require_login is False:
+            return []
+        return [resource for resource in self.resources.values() if isinstance(resource, Store)]
+
+    def _stores_with_sockets(self, document: ConfigDocument) -> Iterator[Identity]:
+        # A running gRPC server cannot add a socket, so it is opened in case a user is added. The start fails for want
+        # of it only if it is needed now.
+        for store in self._plain_stores():
+            if has_remote_user(store, document) or private_sockets.can_listen(self._config.hosting.socket_path(store)):
+                yield store.identity
+
+    def _check_users(self, store: Store, document: ConfigDocument) -> None:
+        """Require a login once a Store has a user for other machines. Removing that user must not open the Store."""
+        if store.identity in self.login_stores or not (self.hosting.require_login or has_remote_user(store, document)):
+            return
+        self.login_stores.add(store.identity)
+        self.hosts[store.identity].require_login()
+        if socket := self.hosting.trusted_socket(store):
+            private_sockets.link(socket, grpc_address(store))
 
     async def run(self, on_started: Callable[[], None] | None = None) -> None:
         """Run all services until SIGTERM or SIGINT, then drain them. `on_started` is called once `started` is set."""
@@ -187,7 +231,7 @@ class ServiceGroup:
         return await asyncio.to_thread(next_revision, self._config.hosting.data, current)
 
     def _host(self, resource: ServiceResource, document: ConfigDocument) -> DelayedHost:
-        hosting = self._config.hosting
+        hosting = self.hosting
         identity = resource.metadata.namespace, resource.metadata.name
         # With TLS the host name is checked against the certificate, so it must stay as written.
         aliases = {} if hosting.tls else service_aliases(self.resources.values(), resource.metadata.namespace)
@@ -233,7 +277,7 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
         group = ServiceGroup(config, select, valkeys)
         if not config.redis:
             await valkeys.start(referenced_spills(group.manifests, group.resources.values()))
-        with recorded(data, names_by_address(group.resources.values(), config.hosting.local_address)):
+        with recorded(data, names_by_address(group.resources.values())):
             yield group
     finally:
         await valkeys.stop()

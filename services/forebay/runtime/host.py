@@ -143,7 +143,7 @@ class Host:
         tls = self.settings.grpc.tls
         authorizer = Authorizer(self.service.access, self.settings.operator, self.service.watched)
         authorizer.requires_login = self.settings.grpc.requires_login
-        authorizer.trusts_loopback = self.settings.grpc.trusted_socket is None
+        authorizer.trusts_loopback = self.settings.grpc.trusts_loopback
         return CallGuard(
             calls=self._calls,
             admit=self.state.admit,

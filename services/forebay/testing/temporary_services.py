@@ -30,6 +30,7 @@ from forebay.testing.manifests import (
     services_in,
 )
 from forebay.util.cancellation import clean_up, open_in_thread
+from forebay.util.private_sockets import linked_address
 
 if TYPE_CHECKING:
     from forebay.client.sync import SyncAnnouncerClient, SyncConduitClient, SyncOutfeedClient, SyncProcess, SyncStore
@@ -111,18 +112,20 @@ class TemporaryServices:
         """The output of the services since their last start."""
         return self._path("log").read_text(errors="replace")
 
-    def address_of(self, kind: str, name: str | None = None, *, listener: str = "grpc") -> str:
-        """Return the `host:port` of a service. It stays the same across `stop` and `start`.
+    def address_of(self, kind: str, name: str | None = None, *, listener: str | None = None) -> str:
+        """Return the address of a service. It stays the same across `stop` and `start`.
 
         Args:
             kind: `Store`, `Outfeed`, `Announcer`, `Router`, `ConduitNode` or `Shovel`.
             name: The service's name.
-            listener: A key of its `spec.listeners`.
+            listener: A key of its `spec.listeners`, for the `host:port` of that listener. By default, the result is the
+                gRPC address that needs no login. If a Store requires one, that is its private `unix:` socket.
 
         Raises:
             ArgumentError: The manifests have no such service or listener, or several such services.
         """
-        return f"{HOST}:{self._port_of(self._service(kind, name), listener)}"
+        address = f"{HOST}:{self._port_of(self._service(kind, name), listener or 'grpc')}"
+        return address if listener else linked_address(address, self._path("data"))
 
     def secret(self, kind: str, name: str | None = None) -> Path:
         """Return a directory that imitates the mounted Kubernetes Secret with a service's connection details.
@@ -134,7 +137,7 @@ class TemporaryServices:
         if not directory.exists():
             directory.mkdir(parents=True)
             (directory / "FOREBAY_ADDRESS").write_text(address)
-            (directory / "FOREBAY_URI").write_text(f"grpc://{address}")
+            (directory / "FOREBAY_URI").write_text(f"grpc://{self.address_of(kind, name, listener='grpc')}")
         return directory
 
     # The clients are imported late, because importing them registers hooks for the end of the program.

@@ -92,6 +92,7 @@ def _guest(virtual_hosts: Iterable[object]) -> list[dict[str, Any]]:
     spec = {
         "storeRef": {"name": "test"},
         "passwordFrom": {"secretRef": {"name": GUEST, "key": "password"}},
+        "loopbackOnly": True,
         "tags": ["administrator"],
         "permissions": [{"virtualHost": host, "configure": ".*", "write": ".*", "read": ".*"} for host in hosts],
     }

@@ -17,6 +17,7 @@ from support.common.ports import free_port
 GUEST = {
     "storeRef": {"name": "main"},
     "passwordFrom": {"secretRef": {"name": "secret", "key": "password"}},
+    "loopbackOnly": True,
     "permissions": [{"configure": ".*", "write": ".*", "read": ".*"}],
 }
 

@@ -71,25 +71,26 @@ async def test_printed_urls_work_and_a_login_replaces_guest_without_losing_messa
             options = "--address", urls["gRPC"]
             return await forebay("store", "--username", user, *command, *options, FOREBAY_PASSWORD=password)
 
-        other = {"FOREBAY_USERNAME": "device", "FOREBAY_PASSWORD": "for another program"}
+        other = {
+            "FOREBAY_USERNAME": "device",
+            "FOREBAY_PASSWORD": "for another program",
+            "FOREBAY_DATA": str(tmp_path / "data"),
+        }
         assert (await forebay("store", "queues", "--address", urls["gRPC"], **other)).status == 0
-        beyond_loopback = urls["gRPC"].replace("127.0.0.1", "0.0.0.0")
-        assert (await forebay("store", "queues", "--address", beyond_loopback, **other)).status == 0
         status = await forebay("status", "-o", "json", FOREBAY_STORE=f"grpc://app:secret@{urls['gRPC']}/shop")
         assert f'"grpc://{urls["gRPC"]}"' in status.out
         assert "gRPC" in (await run_as("app", "connections")).out
         assert "the login was refused" in (await run_as("guest", "queues")).err
-    assert "including a proxy and its callers, need no login" in (tmp_path / "app.log").read_text()
     assert "token=" not in (tmp_path / "app.log").read_text()
     assert "token=" in (tmp_path / "data" / "console-url").read_text()
     assert (tmp_path / "data" / "console-url").stat().st_mode & 0o077 == 0
     assert not [path for path in tmp_path.rglob("*") if path.is_file() and b"boat" in path.read_bytes()]
 
 
-async def test_required_login_holds_on_loopback_and_leaves_the_private_socket_to_commands(tmp_path_factory):
+async def test_password_holds_on_loopback_and_leaves_the_private_socket_to_commands(tmp_path_factory):
     directory = tmp_path_factory.mktemp("up")  # The path of a socket must be short.
     login = {"FOREBAY_USERNAME": "app", "FOREBAY_PASSWORD": "boat-hook"}
-    async with broker(directory, "log", FOREBAY_REQUIRE_LOGIN="1", **login) as urls:
+    async with broker(directory, "log", **login) as urls:
         queues = "store", "queues", "--address"
         assert "all callers must log in" in (await forebay(*queues, urls["gRPC"])).err
         assert (await forebay(*queues, urls["gRPC"], **login)).status == 0
@@ -100,7 +101,14 @@ async def test_required_login_holds_on_loopback_and_leaves_the_private_socket_to
         private = f"unix:{directory}/data/sockets/default.main"
         assert (await forebay(*queues, private)).status == 0
         assert (directory / "data" / "sockets").stat().st_mode & 0o077 == 0
-    assert f"must log in, except on the private socket {private}" in (directory / "log").read_text()
+        for command in (("store", "queues"), ("detached", "list"), ("losses", "list"), ("status",), ("top", "--once")):
+            result = await forebay(*command, "--address", urls["gRPC"], FOREBAY_DATA=str(directory / "data"))
+            assert result.status == 0, result.err
+    assert re.search(r"LOGIN_REQUIRED.*--no-require-login.*127\.0\.0\.1", (directory / "log").read_text())
+    async with broker(directory, "open.log", FOREBAY_REQUIRE_LOGIN="0", **login) as urls:
+        other = {"FOREBAY_USERNAME": "device", "FOREBAY_PASSWORD": "for another program"}
+        for address in (urls["gRPC"], urls["gRPC"].replace("127.0.0.1", "0.0.0.0")):
+            assert (await forebay(*queues, address, **other)).status == 0
 
 
 async def test_port_in_use_stops_the_start_and_names_the_option(tmp_path):

@@ -60,9 +60,10 @@ async def test_shovel_and_console_reach_stores_that_require_a_login(tmp_path_fac
     options = ["--data", directory, "--console", f"127.0.0.1:{free_port()}", "--require-login"]
     up = Running([FOREBAY, "up", "-f", file, *options], log)
     try:
-        url = (await eventually(lambda: re.search(r"Console: (\S+)", log.read_text())))[1]
+        await eventually(lambda: "Console: its URL is in" in log.read_text())
+        assert "token=" not in log.read_text()
         async with (
-            console_session(url) as visitor,
+            console_session((directory / "console-url").read_text().strip()) as visitor,
             Store.connect(f"unix:{directory}/sockets/default.branch") as branch,
             Store.connect(f"unix:{directory}/sockets/default.office") as office,
         ):

@@ -131,7 +131,9 @@ class ServiceHarness:
                 for name, data in self.secret_data().items()
             ]
             file.write_text("\n---\n".join(map(json.dumps, [*self.manifests(), *secrets])))
-            self.running = Running([FOREBAY, "serve", self.kind.lower(), "-f", file, "--data", self.data], self._log)
+            command = [FOREBAY, "serve", self.kind.lower(), "-f", file, "--data", self.data]
+            # The harness calls the service over TCP without a login, as it does a fork.
+            self.running = Running(command, self._log, {"FOREBAY_REQUIRE_LOGIN": "0"})
         else:
             document = self._document()
             main = partial(_serve, self.factory(), self._settings(), document.revision, encode(document))

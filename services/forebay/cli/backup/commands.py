@@ -17,6 +17,7 @@ from forebay.cli.options import (
     OutputOption,
     StoreAddressOption,
     TlsOption,
+    local_store,
 )
 from forebay.cli.terminal import echo
 from forebay.util.termination import exit_on_sigterm
@@ -81,7 +82,11 @@ def upload(
     address: Annotated[
         str,
         typer.Option(
-            "--address", metavar="HOST:PORT", envvar="FOREBAY_STORE", help="gRPC address of the Store or Outfeed."
+            "--address",
+            metavar="HOST:PORT",
+            envvar="FOREBAY_STORE",
+            help="gRPC address of the Store or Outfeed.",
+            callback=local_store,
         ),
     ] = DEFAULT_STORE,
     tls: TlsOption = None,

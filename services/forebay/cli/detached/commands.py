@@ -7,7 +7,7 @@ from typing import Annotated
 
 import typer
 
-from forebay.cli.options import DEFAULT_ADDRESS, DEFAULT_STORE, Output, OutputOption, TlsOption
+from forebay.cli.options import DEFAULT_ADDRESS, DEFAULT_STORE, Output, OutputOption, TlsOption, local_store
 
 HELP = "List, reattach or purge the messages of StoreQueues and Peerfeeds that have left the configuration."
 
@@ -18,6 +18,7 @@ AddressOption = Annotated[
         metavar="HOST:PORT",
         envvar="FOREBAY_STORE",
         help=f"gRPC address of the Store or Outfeed (usually {DEFAULT_ADDRESS}).",
+        callback=local_store,
     ),
 ]
 SourceArgument = Annotated[str, typer.Argument(metavar="NAME|ID", help="Name or ID of the data, as shown by `list`.")]

@@ -33,12 +33,14 @@ BROKER_PANEL = "Without -f"
 FEED_PANEL = "Feeding an Outfeed"
 
 RequireLoginOption = Annotated[
-    bool,
+    bool | None,
     typer.Option(
-        "--require-login",
+        "--require-login/--no-require-login",
         envvar="FOREBAY_REQUIRE_LOGIN",
-        help="Make the gRPC clients of a Store log in on loopback too. Use this if a proxy runs on this "
-        "machine. Only a Unix socket in the data directory then needs no login.",
+        help="Whether the gRPC clients of a Store must log in on loopback too. Only a Unix socket in the data "
+        "directory then needs no login. Default: if the Store has a password from the environment, or a StoreUser "
+        "without `loopbackOnly`. To trust loopback anyway, use --no-require-login.",
+        show_default=False,
     ),
 ]
 
@@ -122,7 +124,7 @@ def up(
     no_console: Annotated[bool, typer.Option("--no-console", help="Do not serve the web console.")] = False,
     tls: TlsOption = None,
     insecure: InsecureOption = False,
-    require_login: RequireLoginOption = False,
+    require_login: RequireLoginOption = None,
     operator: OperatorOption = "",
     traces: TracesOption = "",
     output: OutputOption = Output.TABLE,
@@ -220,7 +222,7 @@ def _add(title: str, example: str, *, uses_redis: bool = True) -> None:
         redis: RedisOption = "",
         tls: TlsOption = None,
         insecure: InsecureOption = False,
-        require_login: RequireLoginOption = False,
+        require_login: RequireLoginOption = None,
         operator: OperatorOption = "",
         traces: TracesOption = "",
         http: HttpOption = "",

@@ -100,9 +100,10 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
         open_service_group(config, select) as group,
         run_compactions(group) as compactions,
         run_archives(group, config, compactions.apply) as archives,
-        open_console(address, group, config.hosting, archives, compactions) as url,
+        open_console(address, group, group.hosting, archives, compactions) as url,
     ):
-        is_secret = (address and not address.is_loopback) or (config.broker and config.broker.has_login)
+        has_login = config.hosting.tls or group.login_stores or (config.broker and config.broker.has_login)
+        is_secret = has_login or (address and not address.is_loopback)
         console = hide_url(url, config.hosting.data) if url and is_secret else url
         check_store_ports(group.resources.values())
         if config.files and os.environ.get(PASSWORD):

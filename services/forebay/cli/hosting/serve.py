@@ -2,19 +2,14 @@
 
 from collections.abc import Sequence
 
-import structlog
-
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.cli.async_runner import run_loop
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
-from forebay.cli.hosting.summary import trust_notes
 from forebay.hosting.selection import select_service
 from forebay.hosting.service_group import ServiceGroupConfig, open_service_group
 from forebay.hosting.service_kind import ServiceKind
 from forebay.runtime import configure_logs
-
-log = structlog.stdlib.get_logger(__name__)
 
 
 def run_serve(config: ServiceGroupConfig, kind: ServiceKind, name: str) -> None:
@@ -26,8 +21,6 @@ def run_serve(config: ServiceGroupConfig, kind: ServiceKind, name: str) -> None:
 
     async def serve_group() -> None:
         async with open_service_group(config, select) as group:
-            for note in trust_notes(group, config):
-                log.info(note)
             await group.run()
 
     run_loop(exit_on_drain_timeout(serve_group()))

@@ -1,11 +1,9 @@
 """The summary that `forebay up` prints once its services have started."""
 
 import sys
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Mapping
 
-import structlog
-
-from forebay.api.v1alpha1 import Service, Store, StoreUser
+from forebay.api.v1alpha1 import Service
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
@@ -18,8 +16,6 @@ from forebay.runtime import ResourceResult
 from forebay.runtime.config.changes import Identity
 
 LABELS = {"grpc": "gRPC", "amqp": "AMQP", "mqtt": "MQTT", "ws": "WebSocket", "management": "Management"}
-
-log = structlog.stdlib.get_logger(__name__)
 
 
 def listener_addresses(resource: Service, hosting: HostOptions) -> dict[str, str]:
@@ -81,18 +77,6 @@ def warn_if_refused(service: Identity, results: Iterable[ResourceResult]) -> Non
             echo(f"Warning: {result.kind} {result.name}: {error.field}: {error.description}", err=True)
 
 
-def trust_notes(group: ServiceGroup, config: ServiceGroupConfig) -> Iterator[str]:
-    """Yield a message for each Store that tells the user which clients can connect without a login.
-
-    Messages are yielded only if passwords are configured or `--require-login` is set. None are yielded with TLS.
-    """
-    hosting = config.hosting
-    has_password = config.broker.has_login if config.broker else bool(group.manifests.of(StoreUser))
-    for resource in group.resources.values() if has_password or hosting.require_login else ():
-        if isinstance(resource, Store) and (note := hosting.describe_trust(resource)):
-            yield note if config.broker else f"Store {resource.metadata.name}: {note}"
-
-
 def report_start(group: ServiceGroup, config: ServiceGroupConfig, output: Output, console: str) -> None:
     """Print the startup summary of the services in `group`, followed by the warnings about their configuration.
 
@@ -102,11 +86,6 @@ def report_start(group: ServiceGroup, config: ServiceGroupConfig, output: Output
     print_summary(group.resources.values(), config.hosting, config.delays, output, console, urls)
     for note in config.broker.notes() if config.broker else ():
         echo(note, err=True)
-    for note in trust_notes(group, config):
-        if output is Output.TABLE or config.broker:
-            echo(note, err=True)
-        else:
-            log.info(note)
     if output is not Output.TABLE:
         log_risks(group.risks)
         return

@@ -52,7 +52,7 @@ async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
         warnings = await _probe(address, tls)
         copy = RehearsalStore(job.manifests)
         notes = copy.differences()
-        async with copy, Store.connect(copy.address, virtual_host=chosen_host(address)) as store:
+        async with copy, Store.connect(copy.address_of("Store"), virtual_host=chosen_host(address)) as store:
             await _load(store, database, account, job, warnings, notes)
     elif job.dry_run:
         _show(database, account, job)

@@ -12,7 +12,7 @@ from typing import Annotated, Any
 import typer
 
 from forebay.cli.errors import InputError
-from forebay.cli.options import DEFAULT_STORE
+from forebay.cli.options import DEFAULT_STORE, local_store
 from forebay.util.spark_options import COMMON_OPTIONS, JOB_OPTIONS, Kind, Option
 
 Command = Callable[..., None]
@@ -72,4 +72,14 @@ def _arguments(values: Mapping[Option, object]) -> list[str]:
     for option, value in values.items():
         if not option.may_be_empty and "" in (value if isinstance(value, list) else [value]):
             raise InputError(f"{option.flag} is empty", "Specify a value, or omit the option.")
-    return format_options({option.flag: value for option, value in values.items()})
+    return format_options(
+        {option.flag: _local(value) if option.is_store else value for option, value in values.items()}
+    )
+
+
+def _local(stores: object) -> object:
+    """Apply `local_store` to the address in each value of a Store option, which may begin with `NAME=`."""
+    if isinstance(stores, list):
+        return [_local(store) for store in stores]
+    name, separator, address = str(stores).rpartition("=")
+    return f"{name}{separator}{local_store(address)}" if stores else stores

@@ -15,6 +15,7 @@ from forebay.client.service_state import READY, UNKNOWN, UNREACHABLE, state_of
 from forebay.client.urls import without_login
 from forebay.hosting.local_services import read_record
 from forebay.pb.config.v1 import config_pb2 as pb
+from forebay.util.private_sockets import private_address
 
 TIMEOUT = 10.0
 DEFAULT_ADDRESSES = {
@@ -47,7 +48,8 @@ async def show_status(
     """Print the status of the services. Raises `UnreachableError` or `IncompleteError` unless all are ready."""
     expected = dict.fromkeys(addresses, "") | _from_manifests(files) or read_record(data)
     names = expected or dict.fromkeys(default_addresses(), "")
-    rows = await asyncio.gather(*(_ask(name, without_login(address), tls) for address, name in names.items()))
+    asked = {private_address(without_login(address), data): name for address, name in names.items()}
+    rows = await asyncio.gather(*(_ask(name, address, tls) for address, name in asked.items()))
     if not expected:
         rows = [row for row in rows if row.state != UNREACHABLE or not is_refused(row.problems[0])]
     _print(rows, output)

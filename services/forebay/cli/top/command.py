@@ -40,5 +40,8 @@ def top(
     from forebay.cli.outfeed.top_view import TopOptions
     from forebay.cli.top.run import show_top
     from forebay.hosting.local_services import read_record
+    from forebay.util.private_sockets import private_address
 
-    run_call(show_top(TopOptions(names or [], interval, output, once), addresses or [], tls, read_record(data)))
+    given = [private_address(address, data) for address in addresses or []]
+    recorded = {private_address(address, data): name for address, name in read_record(data).items()}
+    run_call(show_top(TopOptions(names or [], interval, output, once), given, tls, recorded))

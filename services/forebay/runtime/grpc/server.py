@@ -93,10 +93,9 @@ class GrpcSettings:
     than `pending_calls`. Otherwise a stream above that limit would wait in the client instead of getting an error.
     """
     trusted_socket: Path | None = None
-    """Path of a private Unix socket on which callers need no login.
-
-    If it is set, callers without TLS must log in even on loopback.
-    """
+    """Path of a private Unix socket on which callers need no login."""
+    trusts_loopback: bool = True
+    """Whether callers without TLS need no login on loopback."""
 
     @property
     def pending_calls(self) -> int:
@@ -177,7 +176,7 @@ def _add_private_socket(server: grpc.aio.Server, path: Path) -> None:
     except (OSError, RuntimeError) as error:
         raise AddressError(
             f"cannot listen on the Unix socket {path}: choose a writable data directory, with a path short enough "
-            "for that of the socket to have at most 107 bytes"
+            "for that of the socket to have at most 107 bytes, or trust all local programs with --no-require-login"
         ) from error
 
 

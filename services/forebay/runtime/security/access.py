@@ -97,7 +97,8 @@ class Authorizer:
         if not (self.trusts_loopback or caller.secure):
             problem = (
                 "all callers must log in: give a user name and password, or send them as `authorization: Basic`. "
-                "For a command that has no login, use the Unix socket that the broker names at its start"
+                "A command on the Store's machine needs none if its user owns the data directory, and FOREBAY_DATA "
+                "names that. To trust all local programs, start the Store with --no-require-login"
             )
             raise UnauthenticatedError(problem, reason="LOGIN_REQUIRED")
         if caller.secure and not caller.names:

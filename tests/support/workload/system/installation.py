@@ -73,6 +73,7 @@ class Installation:
         self._children: list[psutil.Process] = []
         self._environment = {name: os.environ[name] for name in INHERITED if name in os.environ}
         self._environment |= {"HOME": str(directory), "TMPDIR": str(directory), "SPARK_LOCAL_IP": "127.0.0.1"}
+        self._environment["FOREBAY_REQUIRE_LOGIN"] = "0"  # The workload's gRPC clients have no login.
         for host, user in USERS.items():
             self.define_user(user, host)
 
