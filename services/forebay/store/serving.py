@@ -6,6 +6,7 @@ from functools import partial
 
 from prometheus_client.metrics_core import Metric
 
+from forebay.api.anonymous_listeners import anonymous_listeners
 from forebay.api.v1alpha1 import StoreSpec
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.runtime.clock import Clock
@@ -98,13 +99,14 @@ class ServingStore:
         upgrades.record_mqtt_hosts(self.mqtt, self._connections.authenticator.principal)
         await self._management.open()
 
-    def serve(self, spec: StoreSpec) -> None:
+    def serve(self, spec: StoreSpec, *, in_cluster: bool) -> None:
         """Apply the Store's settings and, on the first call, start the background tasks that serve clients.
 
         All queues must already have their bindings.
         """
         self.broker.charge_configured_queues()
-        self.mqtt.reconfigure(spec.mqtt)
+        listeners = anonymous_listeners(spec, in_cluster=in_cluster)
+        self.mqtt.reconfigure(spec.mqtt.model_copy(update={"anonymous_listeners": listeners}))
         self.claims.release()
         self.review_routes(spec)
         self._disk.free_limit = spec.storage.free_limit

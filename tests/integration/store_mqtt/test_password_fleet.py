@@ -110,3 +110,14 @@ async def test_unknown_login_can_count_as_anonymous_on_listed_listeners(server, 
     server.spec["mqtt"]["anonymousListeners"] = ["ws"]
     await server.applied()
     assert [device("stranger").code, device("", "").code] == [0x86, 0x87]
+
+
+@pytest.mark.quick
+async def test_exposed_listener_admits_anonymous_clients_only_once_it_is_listed(server, device):
+    server.spec["listeners"] = {"mqtt": {"address": "0.0.0.0"}}
+    await server.applied()
+    assert device("", "").code == 0x87
+    assert "list mqtt in spec.mqtt.anonymousListeners" in server.log_text()
+    server.spec["mqtt"]["anonymousListeners"] = ["mqtt"]
+    await server.applied()
+    assert device("", "").code == 0

@@ -135,9 +135,8 @@ class MosquittoImport:
         acl = self._acl(first)
         spec = _locality(listeners.values())
         self._add_user(ANONYMOUS, spec, acl.anonymous_rules(ANONYMOUS) if acl else None)
-        fields: Manifest = {"anonymousUser": ANONYMOUS}
-        if len(listeners) < len(self._listeners):
-            fields["anonymousListeners"] = list(listeners)
+        # The Store's default would leave out the listeners that other machines can reach.
+        fields: Manifest = {"anonymousUser": ANONYMOUS, "anonymousListeners": list(listeners)}
         if not any(map(has_logins, listeners.values())):
             fields["ignoreUnknownLogins"] = True
             if setting := first.settings.get("acl_file"):

@@ -92,6 +92,11 @@ def test_user_name_replaces_the_client_id_only_on_its_listener(run):
     assert found["main"]["mqtt"]["usernameAsClientIdListeners"] == ["mqtt"]
 
 
+def test_listener_for_other_machines_still_admits_anonymous_clients(run):
+    found, _ = run("listener 1883 0.0.0.0\nallow_anonymous true")
+    assert found["main"]["mqtt"]["anonymousListeners"] == ["mqtt"]
+
+
 def test_each_listener_keeps_its_security_or_is_skipped(run):
     found, notes = run(
         "per_listener_settings true\nlistener 1\nallow_anonymous true\nlistener 2\nprotocol websockets\nmount_point a\n"

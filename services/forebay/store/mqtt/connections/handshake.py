@@ -38,7 +38,7 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
         host = ""
         name = connect.username
     user: Principal
-    is_listed = settings.anonymous_listeners is None or client.listener in settings.anonymous_listeners
+    is_listed = client.listener in (settings.anonymous_listeners or ())
     ignored = is_listed and settings.ignore_unknown_logins and not client.has_password(name)
     by_certificate = client.has_certificate and (ignored or not connect.password)
     if by_certificate:
@@ -48,7 +48,9 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
     elif settings.anonymous_user and is_listed:
         user = await client.login_anonymously(settings.anonymous_user)
     else:
-        problem = "the client has no credentials: log in as a StoreUser, or set spec.mqtt.anonymousUser for this port"
+        listing = f"list {client.listener} in spec.mqtt.anonymousListeners"
+        remedy = listing if settings.anonymous_user else "set spec.mqtt.anonymousUser"
+        problem = f"the client has no credentials: log in as a StoreUser, or {remedy}"
         raise MqttError(Reason.NOT_AUTHORIZED, problem, "LOGIN_FAILED")
     client_id = connect.client_id or f"auto-{secrets.token_hex(9)}"
     if client.listener in settings.username_as_client_id_listeners:
