@@ -74,6 +74,7 @@ class _Checker:
     def __init__(self, manifests: Manifests) -> None:
         self._secrets = manifests.secrets
         self._spills = {spill.identity[1:]: spill for spill in manifests.of(Spill)}
+        self._outfeeds = {outfeed.identity[1:]: outfeed for outfeed in manifests.of(Outfeed)}
         self._peers: defaultdict[tuple[str, str], list[Peerfeed]] = defaultdict(list)
         for peer in manifests.of(Peerfeed):
             self._peers[peer.metadata.namespace, peer.spec.outfeed_ref.name].append(peer)
@@ -81,6 +82,11 @@ class _Checker:
     def check(self, resource: Resource) -> Iterator[Violation]:
         if isinstance(resource, Outfeed):
             yield from warnings_of(resource, _unlimited_backlog(resource, self._peers[resource.identity[1:]]))
+        if isinstance(resource, Peerfeed) and resource.spec.target:
+            namespace = resource.metadata.namespace
+            outfeed = self._outfeeds.get((namespace, resource.spec.outfeed_ref.name))
+            peer = apply_defaults(resource, outfeed)[0] if outfeed else resource
+            yield from _declined_starttls(peer, self._outfeeds.get((namespace, resource.spec.target.name)))
         if isinstance(resource, ConduitNode):
             read = partial(self._secret, resource.metadata.namespace)
             yield from read_device_keys(resource.spec, read).warnings
@@ -100,6 +106,16 @@ def _small_volume(spill: Spill) -> Iterator[WarningRule]:
         problem = f"{sizes}, so the volume can fill, and backlogs can then not even be read"
         remedy = f"set it to {format_size(VOLUME_FACTOR * managed.memory)} or more, or lower spec.managed.memory"
         yield WarningRule("Spill", "managed.storage", AllOf(), problem, remedy)
+
+
+def _declined_starttls(peer: Peerfeed, target: Outfeed | None) -> Iterator[Violation]:
+    """Warn if a Peerfeed's password implies STARTTLS, which the Outfeed in its `target` does not offer."""
+    listener = target.spec.listeners.nntp if target else None
+    if not (target and listener and peer.spec.auth) or peer.spec.tls:
+        return
+    if (mode := listener.tls.mode if listener.tls else "none") != "starttls":
+        problem = f"is not set, so spec.auth implies STARTTLS, which Outfeed {target.metadata.name} does not offer"
+        yield Violation(("spec", "tls"), f"{problem}; set spec.tls.mode to {mode}")
 
 
 def _unreachable_threshold(compaction: Compaction, spill: Spill | None) -> Iterator[Violation]:

@@ -153,7 +153,7 @@ async def test_peer_with_invalid_password_queues_articles_until_it_is_corrected(
     populated.workload.peers["orders"].login = (b"feeder", b"word")
     populated.secrets = {"password": "wo\nrd"}
     auth = {"username": "feeder", "passwordFrom": {"secretRef": {"name": "secret", "key": "password"}}}
-    populated.configure("orders", auth=auth)
+    populated.configure("orders", auth=auth, tls={"mode": "none"})
     validated = await forebay("validate", "-f", populated.files)
     assert (validated.status, "orders.yaml:1: Peerfeed/orders: spec.auth.passwordFrom" in validated.err) == (1, True)
     await populated.restart()

@@ -79,6 +79,7 @@ async def outfeed_peer(stack, directory, fault):
         outfeed.secrets["west"] = "wrong"
         password = {"secretRef": {"name": "west", "key": "value"}}
         outfeed.children["west"]["auth"] = {"username": "feeder", "passwordFrom": password}
+        outfeed.children["west"]["tls"] = {"mode": "none"}
 
     async def repair():
         if fault == "login":

@@ -262,7 +262,11 @@ GOOD = [
     ("Peerfeed", "groups", [["$local"], ["*", "!$local"]]),
     ("Peerfeed", "articleTypes", [["!binary"], ["all", "!control"], []]),
     ("Peerfeed", "originators", [{"patterns": ["a.*", "@a.b"]}, {"patterns": ["*"], "unnamed": True}]),
-    ("Peerfeed", "tls", [{"mode": "implicit"}, {"mode": "starttls", "serverName": "n.example", "verify": False}]),
+    (
+        "Peerfeed",
+        "tls",
+        [{"mode": "implicit"}, {"mode": "none"}, {"mode": "starttls", "serverName": "n.example", "verify": False}],
+    ),
     ("Peerfeed", "network", [{"bind": ["192.0.2.1", "::1"], "family": "ipv6"}, {"pacingRate": "1MB"}, {}]),
     (
         "Peerfeed",

@@ -100,7 +100,7 @@ async def test_peerfeed_with_a_missing_secret_reports_why_while_others_keep_feed
 async def test_peerfeed_becomes_ready_once_its_missing_secret_is_created(deployed, undisturbed, gated_peer):
     peer = await gated_peer({"us": "first"})
     auth = {"username": "us", "passwordFrom": {"secretRef": {"name": "late", "key": "password"}}}
-    await deployed.apply(peerfeed("late", peer.address, peer.port, auth=auth))
+    await deployed.apply(peerfeed("late", peer.address, peer.port, tls={"mode": "none"}, auth=auth))
     await eventually(lambda: deployed.is_ready("Peerfeed", "late", "False"), within=60)
     await deployed.apply(secret("late", password="first"))
     await deployed.until_ready(("Peerfeed", "late"))
@@ -113,7 +113,9 @@ async def test_a_rotated_password_is_used_at_the_next_connection(deployed, undis
     auth = {"username": "us", "passwordFrom": {"secretRef": {"name": "login", "key": "password"}}}
     reconnect = {"initial": "200ms", "maximum": "1s"}
     await deployed.apply(secret("login", password="old"))
-    await deployed.apply(peerfeed("locked", peer.address, peer.port, auth=auth, reconnect=reconnect))
+    await deployed.apply(
+        peerfeed("locked", peer.address, peer.port, tls={"mode": "none"}, auth=auth, reconnect=reconnect)
+    )
     await deployed.until_ready(("Peerfeed", "locked"))
     await offer_wanted(deployed, peer)
     peer.passwords["us"] = "new"
@@ -129,7 +131,7 @@ async def test_rejected_password_sets_the_auth_failed_condition(deployed, undist
     peer = await gated_peer({"us": "right"})
     auth = {"username": "us", "passwordFrom": {"secretRef": {"name": "bad", "key": "password"}}}
     await deployed.apply(secret("bad", password="wrong"))
-    await deployed.apply(peerfeed("refused", peer.address, peer.port, auth=auth))
+    await deployed.apply(peerfeed("refused", peer.address, peer.port, tls={"mode": "none"}, auth=auth))
     await deployed.until_ready(("Peerfeed", "refused"))
     await offer_one(deployed)
 

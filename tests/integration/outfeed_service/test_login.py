@@ -15,7 +15,7 @@ AUTH = {"username": "feeder", "passwordFrom": {"secretRef": {"name": "east", "ke
 async def east(outfeed, peer):
     """A peer that requires a login. The outfeed is not started."""
     peer.login = (b"feeder", b"right")
-    outfeed.peer("east", peer.port, auth=AUTH)
+    outfeed.peer("east", peer.port, auth=AUTH, tls={"mode": "none"})
     return peer
 
 
@@ -34,6 +34,22 @@ async def test_a_peer_is_fed_after_the_login(outfeed, east):
     await outfeed.offer(articles)
     assert (await outfeed.drained("east")).accepted == 50
     assert set(east.articles) == set(ids(articles))
+
+
+async def test_password_is_withheld_from_a_peer_without_tls_until_the_peerfeed_allows_plain_text(outfeed, east):
+    outfeed.secrets["east"] = "right"
+    del outfeed.children["east"]["tls"]
+    await outfeed.start()
+    await outfeed.offer(synthetic(5, 500))
+
+    async def has_declined():
+        return (await outfeed.peers())["east"].error_reason == "TLS_FAILED"
+
+    await eventually(has_declined)
+    assert b"AUTHINFO" not in east.commands
+    outfeed.children["east"]["tls"] = {"mode": "none"}
+    await outfeed.applied()
+    assert (await outfeed.drained("east")).accepted == 5
 
 
 async def test_failed_login_is_reported_and_a_corrected_password_is_used(outfeed, east):
@@ -118,7 +134,7 @@ async def test_innd_is_fed_after_the_login(outfeed, make_inn):
     await inn.stop()
     inn.configure(password="right")
     await inn.start()
-    outfeed.peer("inn", inn.port, auth=AUTH)
+    outfeed.peer("inn", inn.port, auth=AUTH, tls={"mode": "none"})
     outfeed.secrets["east"] = "wrong"
     await outfeed.start()
     articles = list(synthetic(50, 500))

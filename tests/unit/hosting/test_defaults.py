@@ -16,6 +16,7 @@ from forebay.hosting.host_options import HostOptions
 from support.common.environment import CHECKOUT
 from support.common.risky_manifests import (
     CASES,
+    manifest,
     mqtt_store,
     risks,
 )
@@ -117,3 +118,12 @@ def test_import_from_rabbitmq_causes_no_warning(tmp_path, version, protect):
 def test_other_imports_cause_no_warning(tmp_path, name, text):
     (tmp_path / name).write_text(text)
     assert warnings_in(imported(tmp_path / "manifests", [tmp_path / name])) == []
+
+
+@pytest.mark.parametrize(("tls", "is_reported"), [({}, True), ({"tls": {"mode": "none"}}, False)])
+def test_password_for_a_target_without_starttls_is_reported(tls, is_reported):
+    auth = {"username": "hub", "passwordFrom": {"secretRef": {"name": "login", "key": "password"}}}
+    outfeeds = [manifest("Outfeed", name, spillRef={"name": "main"}, listeners={"nntp": {}}) for name in ("hub", "far")]
+    peer = manifest("Peerfeed", "far", outfeedRef={"name": "hub"}, target={"name": "far"}, auth=auth, **tls)
+    found = "\n".join(map(str, risks([*outfeeds, peer])))
+    assert ("Outfeed far does not offer; set spec.tls.mode to none" in found) is is_reported

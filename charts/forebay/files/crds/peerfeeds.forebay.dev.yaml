@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:565da32b1b97e7792847c6d0976e5d4ad0d9c79d7fe4ce7eb57b6c568efb11b4
+    forebay.dev/checksum: sha256:70dad24ecde67a0375a643c16e4c461d49ea7bd1a7ea27c9670240653a5c9a68
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -221,16 +221,18 @@ spec:
                 minimum: 1
                 maximum: 65535
               tls:
-                description: TLS settings. If omitted, connections are not encrypted.
+                description: TLS settings. If omitted, connections use STARTTLS if `auth` is set, and are otherwise not encrypted.
                 type: object
                 properties:
                   mode:
                     description: '`implicit` starts TLS immediately after connecting, as on port 563. `starttls` upgrades
-                      the connection with STARTTLS.'
+                      the connection with STARTTLS. `none` sends everything in plain text, including the password, and overrides
+                      the other TLS settings.'
                     type: string
                     enum:
                     - implicit
                     - starttls
+                    - none
                   serverName:
                     description: Name expected in the peer's certificate. Defaults to the host name.
                     type: string

@@ -133,16 +133,28 @@ class TlsMode(StrEnum):
     IMPLICIT = "implicit"
     """Start TLS immediately after connecting."""
     STARTTLS = "starttls"
+    """Upgrade with STARTTLS."""
+
+
+class PeerTlsMode(StrEnum):
+    """Method of starting TLS on connections to a peer."""
+
+    IMPLICIT = "implicit"
+    """Start TLS immediately after connecting."""
+    STARTTLS = "starttls"
     """Upgrade with STARTTLS. A peer that declines is not fed."""
+    NONE = "none"
+    """Do not encrypt, even a password."""
 
 
 class PeerTls(Model):
     """TLS settings for connections to the peer."""
 
-    mode: TlsMode
+    mode: PeerTlsMode
     """`implicit` starts TLS immediately after connecting, as on port 563.
 
-    `starttls` upgrades the connection with STARTTLS.
+    `starttls` upgrades the connection with STARTTLS. `none` sends everything in plain text, including the password,
+    and overrides the other TLS settings.
     """
     server_name: Host | None = None
     """Name expected in the peer's certificate. Defaults to the host name."""
@@ -433,7 +445,7 @@ class PeerSettings(Model):
     port: Port = 119
     """Port of the peer's hosts. Ignored with `target`, whose own NNTP port is used."""
     tls: PeerTls | None = None
-    """TLS settings. If omitted, connections are not encrypted."""
+    """TLS settings. If omitted, connections use STARTTLS if `auth` is set, and are otherwise not encrypted."""
     auth: Auth | None = None
     """Credentials for the peer (AUTHINFO USER and PASS). If omitted, none are sent."""
     connections: Connections = Connections()

@@ -76,6 +76,7 @@ def _login(draft: PeerDraft, name: str) -> Manifest | None:
             return None
     secret = f"{name}-login"
     draft.put("auth", {"username": draft.username, "passwordFrom": {"secretRef": {"name": secret, "key": PASSWORD}}})
+    draft.put("tls", {"mode": "none"})  # innfeed has no TLS, so the peer may have none either.
     return {
         "apiVersion": "v1",
         "kind": "Secret",

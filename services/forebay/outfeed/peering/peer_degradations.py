@@ -14,7 +14,10 @@ BEHIND_SECONDS = 60.0
 The time is that of its oldest waiting article, not counting any configured delay.
 """
 REMEDIES = {
-    CloseCause.TLS_FAILED: "check spec.tls and the peer's certificate",
+    CloseCause.TLS_FAILED: (
+        "check spec.tls and the peer's certificate, name a private CA in spec.tls.authoritiesFrom, "
+        "or set spec.tls.mode to none if the peer has no TLS"
+    ),
     CloseCause.REFUSED: "ask the peer's administrator to accept this feed",
     CloseCause.ARTICLES_FAILED: "see the peer's replies with `forebay outfeed refusals`",
     CloseCause.INTERNAL_ERROR: "check the Outfeed's disk",

@@ -78,6 +78,10 @@ def test_an_import_without_peers_is_noted(conf):
     assert any(note.startswith("innfeed.conf:1: peers: no peer was found") for note in notes(migrated(conf)))
 
 
+def test_imported_login_stays_without_tls_as_in_innfeed():
+    assert spec_of("peer p { username: u password: p }")["tls"] == {"mode": "none"}
+
+
 def test_sample_site_imports_innfeed_peers_and_notes_the_other_entries():
     found = migrate_samples(("innfeed", "site"), ("newsfeeds", "site"))
     groups = ["*", "!control", "!control.*", "!junk"]
