@@ -1,5 +1,6 @@
 """Command-line options that determine how a service is hosted: data directory, TLS, listeners and shutdown."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -36,17 +37,16 @@ class HostOptions:
 
     With TLS, loopback is never trusted anyway.
     """
-    sockets: frozenset[tuple[str, str, str]] = frozenset()
-    """The identities of the Stores that have a private socket although `require_login` is not true."""
+    sockets: Mapping[tuple[str, str, str], Path] = field(default_factory=dict)
+    """The private sockets that a service group has chosen for its Stores, by the Store's identity."""
 
     def socket_path(self, resource: ServiceResource) -> Path:
-        """Return where a Store's private socket would be."""
+        """Return the place of a Store's private socket in the data directory."""
         return self.data.absolute() / DIRECTORY / f"{resource.metadata.namespace}.{resource.metadata.name}"
 
     def trusted_socket(self, resource: ServiceResource) -> Path | None:
         """Return the path of the Unix socket on which a Store accepts calls without a login, if it has one."""
-        has_socket = self._forces_login(resource) or resource.identity in self.sockets
-        return self.socket_path(resource) if has_socket else None
+        return self.sockets.get(resource.identity, self.socket_path(resource) if self._forces_login(resource) else None)
 
     def _forces_login(self, resource: ServiceResource) -> bool:
         return bool(self.require_login) and not self.tls and isinstance(resource, Store)

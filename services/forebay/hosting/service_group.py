@@ -3,10 +3,11 @@
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 import structlog
 
@@ -122,7 +123,8 @@ class ServiceGroup:
         warn_of_unused([config.hosting.directory(service) for service in service_resources(manifests)])
         document = build_document(manifests, next_revision(config.hosting.data))
         private_sockets.remove_links(config.hosting.data)
-        self.hosting = replace(config.hosting, sockets=frozenset(self._stores_with_sockets(document)))
+        self._spare: TemporaryDirectory[str] | None = None
+        self.hosting = replace(config.hosting, sockets=dict(self._choose_sockets(document)))
         """The hosting options, with the private sockets that the Stores have."""
         self.login_stores: set[Identity] = set()
         """The Stores whose gRPC clients must log in on loopback, although they have no TLS."""
@@ -140,12 +142,26 @@ class ServiceGroup:
             return []
         return [resource for resource in self.resources.values() if isinstance(resource, Store)]
 
-    def _stores_with_sockets(self, document: ConfigDocument) -> Iterator[Identity]:
-        # A running gRPC server cannot add a socket, so it is opened in case a user is added. The start fails for want
-        # of it only if it is needed now.
-        for store in self._plain_stores():
-            if has_remote_user(store, document) or private_sockets.can_listen(self._config.hosting.socket_path(store)):
-                yield store.identity
+    def _choose_sockets(self, document: ConfigDocument) -> Iterator[tuple[Identity, Path]]:
+        """Yield the path of each Store's private socket, which is in a temporary directory if it fits nowhere else.
+
+        A running gRPC server cannot add a socket, so a Store has one in case it gets a user. Only a Store that needs
+        it now fails to start without it.
+        """
+        for number, store in enumerate(self._plain_stores()):
+            path = self._config.hosting.socket_path(store)
+            if not private_sockets.can_listen(path):
+                with suppress(OSError):
+                    self._spare = self._spare or TemporaryDirectory(prefix="forebay-", ignore_cleanup_errors=True)
+                    path = Path(self._spare.name, str(number))
+            if private_sockets.can_listen(path) or has_remote_user(store, document):
+                yield store.identity, path
+
+    def remove_sockets(self) -> None:
+        """Remove what leads to the private sockets, after the services have stopped."""
+        private_sockets.remove_links(self.hosting.data)
+        if self._spare:
+            self._spare.cleanup()
 
     def _check_users(self, store: Store, document: ConfigDocument) -> None:
         """Require a login once a Store has a user for other machines. Removing that user must not open the Store."""
@@ -154,7 +170,7 @@ class ServiceGroup:
         self.login_stores.add(store.identity)
         self.hosts[store.identity].require_login()
         if socket := self.hosting.trusted_socket(store):
-            private_sockets.link(socket, grpc_address(store))
+            private_sockets.link(self.hosting.data, grpc_address(store), socket)
 
     async def run(self, on_started: Callable[[], None] | None = None) -> None:
         """Run all services until SIGTERM or SIGINT, then drain them. `on_started` is called once `started` is set."""
@@ -268,6 +284,7 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
         raise InputError(
             f"{data} is in use by {holder}", "Stop that process, or specify another directory with --data."
         )
+    group = None
     try:
         if (data / "valkey").is_dir():  # It may also hold the messages of Spills that no longer run.
             (data / "valkey").chmod(0o700)
@@ -281,6 +298,8 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
             yield group
     finally:
         await valkeys.stop()
+        if group:
+            group.remove_sockets()
         await lock.release("")
 
 

@@ -113,7 +113,7 @@ class TemporaryServices:
         return self._path("log").read_text(errors="replace")
 
     def address_of(self, kind: str, name: str | None = None, *, listener: str | None = None) -> str:
-        """Return the address of a service. It stays the same across `stop` and `start`.
+        """Return the address of a service. A `host:port` stays the same across `stop` and `start`.
 
         Args:
             kind: `Store`, `Outfeed`, `Announcer`, `Router`, `ConduitNode` or `Shovel`.

@@ -25,25 +25,24 @@ def can_listen(path: Path) -> bool:
     return False
 
 
-def link(path: Path, address: str) -> None:
+def link(data: Path, address: str, path: Path) -> None:
     """Direct the commands for the TCP `address` to the socket at `path`."""
     with suppress(OSError):  # A full disk must not keep the Store from starting.
-        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        path.with_name(_link_name(address)).symlink_to(path.name)
+        (data / DIRECTORY).mkdir(mode=0o700, exist_ok=True)
+        (data / DIRECTORY / _link_name(address)).symlink_to(path)
 
 
 def remove_links(data: Path) -> None:
-    """Remove the links that an earlier process has left in a data directory."""
+    """Remove the links from a data directory."""
     for path in (data / DIRECTORY).glob("*:*"):
         path.unlink()
 
 
 def linked_address(address: str, data: Path) -> str:
     """Return the socket to which a data directory links the TCP `address`, or else `address`."""
-    directory = data.absolute() / DIRECTORY
     with suppress(OSError, ValueError):
         if "/" not in address:  # A URL may have a login of its own.
-            return f"unix:{directory / (directory / _link_name(address)).readlink()}"
+            return f"unix:{(data / DIRECTORY / _link_name(address)).readlink()}"
     return address
 
 
@@ -56,11 +55,12 @@ def private_address(address: str, data: Path | None = None) -> str:
     if (linked := linked_address(address, data)) == address:
         return address
     with suppress(OSError), socket.socket(socket.AF_UNIX) as probe:
-        # In a shared working directory, another user could otherwise collect what the commands send.
-        if data != DEFAULT_DATA or (data / DIRECTORY).lstat().st_uid == os.geteuid():
+        # Another user could prepare a shared working directory or /tmp, to collect what the commands send.
+        path, owner = Path(linked.removeprefix("unix:")), (data / DIRECTORY).lstat().st_uid
+        if path.stat().st_uid == owner and (data != DEFAULT_DATA or owner == os.geteuid()):
             probe.setblocking(False)
             with suppress(BlockingIOError):  # The Store is busy.
-                probe.connect(linked.removeprefix("unix:"))
+                probe.connect(str(path))
             return linked
     return address
 

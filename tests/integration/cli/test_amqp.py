@@ -10,6 +10,7 @@ import pytest
 from forebay.client import Store
 from forebay.console.source import Ref
 from forebay.console.urls import item_url
+from forebay.util.private_sockets import private_address
 from integration.cli.command import forebay
 from support.common.console import console_session
 from support.common.environment import CHECKOUT
@@ -56,14 +57,15 @@ async def test_imported_broker_serves_its_application_and_the_console_shows_it(t
     async with (
         serving(tmp_path) as site,
         console_session(site.url) as visitor,
-        Store.connect(site.address("main")) as store,
+        Store.connect(private_address(site.address("main"), site.data)) as store,
     ):
         address = site.address("main", "amqp")
         with pika.BlockingConnection(pika.URLParameters(f"amqp://guest:guest@{address}")) as connection:
             await asyncio.to_thread(run_application, connection)
         with pika.BlockingConnection(pika.URLParameters(f"amqp://Shop_App:boat%20hook@{address}/billing?heartbeat=0")):
             await visitor.sees("/r/Store/default/main", "Shop_App billing", "by_header headers", "eu.#", "Orders_EU")
-            assert "Shop_App" in (await forebay("store", "connections", "--address", site.address("main"))).out
+            command = "store", "connections", "--address", site.address("main")
+            assert "Shop_App" in (await forebay(*command, FOREBAY_DATA=str(site.data))).out
         await visitor.sees("/r/StoreQueue/default/orders/browse", "Exchange events", "Message ID order-7")
         await visitor.sees("/r/StoreQueue/default/orders-eu-b6ce662b8d", "Orders_EU", "by_header")
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from pathlib import Path
 
 import pytest
 
@@ -67,10 +68,15 @@ async def test_commands_use_only_a_live_socket_that_their_user_has_chosen(tmp_pa
     assert private_address(address) == address
 
 
-async def test_store_without_users_starts_where_no_socket_fits(tmp_path):
-    (directory := tmp_path / ("d" * 110)).mkdir()
-    async with run_group(directory, main := store()):
-        assert await is_open(grpc_address(main))
+@pytest.mark.parametrize("name", ["d" * 110, "50% of #1?"], ids=["long", "unusual"])
+async def test_commands_find_a_socket_that_does_not_fit_in_the_data_directory(tmp_path, name):
+    (directory := tmp_path / name).mkdir()
+    async with run_group(directory, main := store(), SECRET, user()):
+        address = private_address(grpc_address(main), directory / "data")
+        assert await is_open(address)
+        sockets = Path(address.removeprefix("unix:")).parent
+        assert sockets.stat().st_mode & 0o077 == 0
+    assert not sockets.exists()
 
 
 @pytest.mark.slow

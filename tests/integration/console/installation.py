@@ -53,6 +53,8 @@ class Installation:
                 return [line.split()[1] for line in self.running.out if line.startswith("Console: ")]
 
             [self.url] = await eventually(printed)
+            if "://" not in self.url:
+                self.url = (self.data / "console-url").read_text().strip()
             yield self
         assert self.running.process.status == 0, self.running.entries[-5:]
 
