@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:971a520bfccd5b0708f9737dbacdf313a725fa62fab18eb94749ef22ecfd4a00
+    forebay.dev/checksum: sha256:d8175c9ce71c8e2b1f89a80810de307574bff67cc7c1649563694f0c6af92fcc
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1832,16 +1832,19 @@ spec:
                     minimum: 1
                     maximum: 65535
                   tls:
-                    description: TLS settings. If omitted, connections are not encrypted.
+                    description: TLS settings. If omitted, connections use STARTTLS if `auth` is set, and are otherwise not
+                      encrypted.
                     type: object
                     properties:
                       mode:
                         description: '`implicit` starts TLS immediately after connecting, as on port 563. `starttls` upgrades
-                          the connection with STARTTLS.'
+                          the connection with STARTTLS. `none` sends everything in plain text, including the password, and
+                          overrides the other TLS settings.'
                         type: string
                         enum:
                         - implicit
                         - starttls
+                        - none
                       serverName:
                         description: Name expected in the peer's certificate. Defaults to the host name.
                         type: string

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:9bada9be77582c6e87d3286e33358300120635a22baf2762c224c8087f84039b
+    forebay.dev/checksum: sha256:395468bff205e82e6a1a7b2381fb190798af77132be37977f846d73b756e9ccf
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2023,7 +2023,8 @@ spec:
                       message: expected a name without control characters
                   anonymousListeners:
                     description: 'MQTT listeners on which clients without credentials are logged in as `anonymousUser`. Default:
-                      all.'
+                      those that are not exposed. In a cluster, a listener is exposed by a Service whose type is not `ClusterIP`.
+                      Elsewhere, it is exposed by an `address` other than loopback.'
                     type: array
                     items:
                       type: string
