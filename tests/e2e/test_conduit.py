@@ -32,7 +32,7 @@ def namespace(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempP
     """Provide a Ready two-pod ConduitNode and a helper pod in another namespace."""
     near = ClusterNamespace(cluster, NAMESPACE, tmp_path_factory.mktemp("conduit"))
     far = ClusterNamespace(cluster, FAR_NAMESPACE, near.directory)
-    near.apply(conduitnode_manifest(NAME, replicas=2, clients=["robot"]))
+    near.apply(conduitnode_manifest(NAME, replicas=2, clients=["robot"], allowAnonymous=True))
     far.apply(helper_pod(release, OUTSIDE))
     near.until_ready()
     until(lambda: far.pod_ready(OUTSIDE))

@@ -58,7 +58,7 @@ def plant(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempPathF
     bodies = {body["kind"]: body for body in yaml.safe_load_all(MANIFEST.read_text())}
     bodies["Compaction"]["spec"]["suspend"] = True
     # Expose the listeners to devices outside the cluster. The integration test covers the gateway's key.
-    bodies["ConduitNode"]["spec"]["externalService"] = {"type": "LoadBalancer"}
+    bodies["ConduitNode"]["spec"] |= {"externalService": {"type": "LoadBalancer"}, "allowAnonymous": True}
     bodies["Store"]["spec"]["externalService"] = {"type": "LoadBalancer", "listeners": ["mqtt"]}
     user = resource("StoreUser", "ovens", storeRef={"name": "plant"}, permissions=[{"write": r"^amq\.topic$"}])
     reader = reader_pod(release, {"persistentVolumeClaim": {"claimName": "lake"}})

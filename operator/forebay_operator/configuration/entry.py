@@ -22,10 +22,10 @@ METADATA = ("name", "namespace", "uid", "generation")
 The user's labels and annotations are left out. Services do not read them, and editing one would cause a needless new
 revision.
 """
-OPERATOR_FIELDS = ("clientNamespaces", "serverNames")
+OPERATOR_FIELDS = ("allowAnonymous", "clientNamespaces", "serverNames")
 """Spec fields that only the operator uses, and that are left out of the configuration for the pods.
 
-Editing one would otherwise cause a needless new revision.
+Editing one would otherwise cause a needless new revision, and a pod of an earlier release may not know the field.
 """
 
 

@@ -6,7 +6,7 @@ from forebay.api.v1alpha1 import NntpListener, Outfeed
 from forebay.api.v1alpha1.peer_settings import TlsMode
 from forebay_operator.body import Body
 from forebay_operator.resources.audiences import Audience
-from forebay_operator.resources.network import ANY_POD, MANAGED_PODS, OPAQUE, PASS_THROUGH
+from forebay_operator.resources.network import ANY_POD, OPAQUE, PASS_THROUGH
 from forebay_operator.resources.service import (
     Listener,
     client_audience,
@@ -42,17 +42,11 @@ def listeners(outfeed: Outfeed) -> list[Listener]:
 
 
 def _nntp_listener(nntp: NntpListener, audience: Audience) -> Listener:
-    """Describe an Outfeed's NNTP port, and who may connect to it.
-
-    If the spec restricts clients neither by address (`allow`) nor by login (`users`), only pods that the operator
-    manages may connect.
-    """
+    """Describe an Outfeed's NNTP port, and who may connect to it."""
     application = PASS_THROUGH if nntp.tls and nntp.tls.mode is TlsMode.IMPLICIT else OPAQUE
     if nntp.allow:
         blocks = [{"ipBlock": {"cidr": str(ip_network(network, strict=False))}} for network in nntp.allow]
         # An ipBlock does not select pods with every network plugin; the service checks their addresses.
         callers = (ANY_POD, *blocks) if audience is Audience.EXTERNAL else tuple(blocks)
         return Listener("nntp", nntp.port, application, callers=callers, checks_addresses=True, audience=audience)
-    if nntp.users:
-        return Listener("nntp", nntp.port, application, audience=audience)
-    return Listener("nntp", nntp.port, application, callers=(MANAGED_PODS,), audience=Audience.FOREBAY)
+    return Listener("nntp", nntp.port, application, audience=audience)

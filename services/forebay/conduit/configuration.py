@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
 from forebay.api import read_objects
+from forebay.api.generated_credentials import CONDUIT_SECRET, has_only_shared_key
 from forebay.api.v1alpha1 import ConduitNode, Spill
 from forebay.conduit.devices import device_keys, missing_key_files
 from forebay.conduit.specs import derive_peer_id, multicast_warnings, node_settings, transport_settings
@@ -20,6 +21,8 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.settings import TransportSettings
     from forebay.runtime.base_service import NamespacedName
     from forebay.runtime.config.document import ConfigDocument
+
+ADMIT_PEERS = "set spec.authentication, or set spec.allowAnonymous to true to admit anyone"
 
 
 def no_other_pods(_: ConduitNode) -> list[str]:
@@ -54,6 +57,8 @@ class NodeConfig:
     transport: TransportSettings
     keys: dict[int, bytes] = field(repr=False)
     """The keys from `spec.authentication.keys`, by key ID. It is empty if there are none."""
+    remedy: str = ""
+    """How to admit a peer that the default admission refuses. It is empty if the spec says whom to admit."""
 
 
 @dataclass
@@ -110,7 +115,12 @@ def build_config(node: ConduitNode, document: ConfigDocument, environment: Condu
     peers = (peer._replace(host=environment.aliases.get(peer.host, peer.host)) for peer in transport.peers)
     transport = replace(transport, peers=tuple(peers))
     keys = _keys(node, document)
-    return NodeConfig(node_settings(spec, derive_peer_id(node, environment.ordinal), keys), transport, keys)
+    settings = node_settings(spec, derive_peer_id(node, environment.ordinal), keys)
+    # In a cluster, the operator applies the default, and omits `authentication` only for `allowAnonymous`.
+    if node.has_default_admission and not document.from_kubernetes:
+        return NodeConfig(replace(settings, loopback_only=True), transport, keys, ADMIT_PEERS)
+    remedy = f"give it the key 0 from the Secret {CONDUIT_SECRET}, {ADMIT_PEERS}" if has_only_shared_key(node) else ""
+    return NodeConfig(settings, transport, keys, remedy)
 
 
 def _keys(node: ConduitNode, document: ConfigDocument) -> dict[int, bytes]:

@@ -14,9 +14,10 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.problems import PeerProblem
     from forebay.runtime.clock import Clock
 
+REFUSED = ("PeersRefused", 60.0)
 DEGRADATIONS = {
-    ProblemKind.PEER_LIMIT: ("PeersRefused", 60.0),
-    ProblemKind.INCOMPATIBLE: ("PeersRefused", 60.0),
+    ProblemKind.PEER_LIMIT: REFUSED,
+    ProblemKind.INCOMPATIBLE: REFUSED,
     ProblemKind.SILENT: ("PeerSilent", 300.0),
     ProblemKind.LARGE_DATAGRAMS: ("LargeDatagramsDropped", 900.0),
 }
@@ -35,23 +36,31 @@ class PeerProblemReport:
     """
 
     def __init__(self, clock: Clock) -> None:
+        self.remedy = ""
+        """How to admit a peer that fails authentication, if only the default keeps it out.
+
+        The status then shows such a refusal. A node with keys of its own only logs it, because strangers are expected.
+        """
         self._clock = clock
         self._shown: dict[str, tuple[float, str]] = {}
 
     def record(self, problem: PeerProblem, total: int) -> None:
         """Log a problem with a peer. `total` is the number of problems of this kind so far."""
         address, peer = address_text(problem.address), problem.peer_id.hex()
+        shown, cause = DEGRADATIONS.get(problem.kind), problem.cause
+        if problem.kind is ProblemKind.AUTHENTICATION and self.remedy:
+            shown, cause = REFUSED, f"{cause}; {self.remedy}"
         log.warning(
             "problem with a peer",
             reason=problem.kind.value,
-            cause=problem.cause,
+            cause=cause,
             address=address,
             peer=peer,
             total=total,
         )
-        if problem.kind in DEGRADATIONS:
-            reason, seconds = DEGRADATIONS[problem.kind]
-            self._shown[reason] = self._clock.monotonic() + seconds, f"peer at {address}: {problem.cause}"
+        if shown:
+            reason, seconds = shown
+            self._shown[reason] = self._clock.monotonic() + seconds, f"peer at {address}: {cause}"
 
     def degradations(self) -> list[Degradation]:
         """Return a degradation for each recent problem that needs an administrator."""

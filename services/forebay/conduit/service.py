@@ -117,6 +117,7 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
             return violations | {("ConduitNode", self._identity[1]): [problem] if problem else []}
         self._applied, self._config = resource, config
         self.node.replicas = resource.spec.replicas
+        self.node.peer_problems.remedy = config.remedy
         ours += self._restart_violations(resource)
         for missing in missing_key_files(resource, selection.document):
             log.error("a list of device keys is missing, so its devices are locked out", problem=str(missing))

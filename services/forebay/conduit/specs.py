@@ -194,6 +194,7 @@ def restart_only_fields(spec: ConduitNodeSpec) -> dict[str, Any]:
         "spec.unicastByPeer": spec.unicast_by_peer,
         "spec.extras": spec.extras,
         "spec.authentication": (secret is not None, secret.tolerance if secret else None),
+        "spec.allowAnonymous": bool(spec.allow_anonymous),
         "spec.offloadReplies": spec.offload_replies,
         "spec.limits": (limits.peers, limits.conduits, limits.socket_buffer, _declaration_settings(spec)),
     }

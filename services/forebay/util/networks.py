@@ -2,6 +2,8 @@
 
 from ipaddress import IPv4Network, IPv6Network, ip_network
 
+LOOPBACK_NETWORKS = ("127.0.0.0/8", "::1")
+
 
 def parse_network(text: str) -> IPv4Network | IPv6Network:
     """Parse an IP address or CIDR range from an allow-list.

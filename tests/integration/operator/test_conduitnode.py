@@ -51,10 +51,24 @@ async def clients(cluster: OperatorNamespace):
         yield attached_clients
 
 
-async def external_node(cluster: OperatorNamespace) -> Node:
-    """Create an in-process node that has both pods as peers."""
+async def external_node(cluster: OperatorNamespace, *, has_key: bool = True) -> Node:
+    """Create an in-process node that has both pods as peers, and by default the namespace's generated key."""
     locators = [f"udp/{await address(cluster, pod)}:{PORT}" for pod in PODS]
-    return Node(ConduitNodeSettings(peers=tuple(locators), scout_interval=0.5))
+    keys = {0: (await cluster.secret("forebay-conduit-key"))["key"]} if has_key else {}
+    return Node(ConduitNodeSettings(peers=tuple(locators), scout_interval=0.5, keys=keys))
+
+
+async def edit_and_restart(cluster: OperatorNamespace, **changes) -> None:
+    uids = await cluster.pods()
+    await cluster.edit("ConduitNode", "press", **changes)
+
+    async def are_replaced():
+        pods = await cluster.pods()
+        assert all(pods.get(pod, uids[pod]) != uids[pod] for pod in PODS)
+        return True
+
+    await eventually(are_replaced, within=180)
+    await cluster.until_ready(within=240)
 
 
 async def collected(subscription) -> list[bytes]:
@@ -146,18 +160,23 @@ async def test_replaced_pod_keeps_its_peer_id_and_receives_samples(deployed):
             assert await reading.take(COUNT) == NUMBERS
 
 
+async def test_node_without_a_key_is_reported_and_admitted_once_anonymous_peers_are_allowed(deployed):
+    async with await external_node(deployed, has_key=False) as node:
+
+        async def is_reported():
+            [degraded] = (each for each in (await status(deployed))["conditions"] if each["type"] == "Degraded")
+            return degraded["reason"] == "PeersRefused" and "spec.allowAnonymous" in degraded["message"]
+
+        await eventually(is_reported, within=120, every=0.2)
+        assert node.peers == {}
+    await edit_and_restart(deployed, allowAnonymous=True)
+    async with clients(deployed) as (one, _), await external_node(deployed, has_key=False) as node:
+        await one.met(node.peer_id.hex())
+
+
 async def test_authenticated_pods_exchange_samples_and_reject_a_node_without_the_key(deployed):
     await deployed.apply(secret("seal", key="sixteen octets, or more of them"))
-    uids = await deployed.pods()
-    await deployed.edit("ConduitNode", "press", authentication=KEYED)
-
-    async def are_replaced():
-        pods = await deployed.pods()
-        assert all(pods.get(pod, uids[pod]) != uids[pod] for pod in PODS)
-        return True
-
-    await eventually(are_replaced, within=180)
-    await deployed.until_ready(within=240)
+    await edit_and_restart(deployed, authentication=KEYED, allowAnonymous=None)
     async with clients(deployed) as (one, two), await external_node(deployed) as node:
         await one.met(two.peer_id.hex())
         async with two.subscribed("/sealed") as reading:

@@ -1,6 +1,7 @@
 """A reload from invalid files applies their revocations, and nothing else."""
 
 import json
+from ipaddress import ip_network
 
 import pytest
 
@@ -232,3 +233,15 @@ def test_fleet_loses_authorities_and_gains_none(reload):
 
     _, after = reload(with_user(pem("A", "B"), **fleet()), with_user(pem("B", "C"), **fleet()))
     assert value(after, after.manifests[1]["spec"]["devices"]["caFrom"]) == pem("B")
+
+
+@pytest.mark.parametrize(
+    "nntp",
+    [
+        {"allow": ["0.0.0.0/0", "::/0"]},
+        {"users": [{"username": "us", "passwordFrom": {"secretRef": {"name": "us", "key": "us"}}}]},
+    ],
+)
+def test_invalid_change_opens_no_default_listener_to_other_machines(reload, nntp):
+    _, after = reload(outfeed(listeners={"nntp": {}}), outfeed(articles="wrong", listeners={"nntp": nntp}))
+    assert all(ip_network(each).is_loopback for each in after.manifests[0]["spec"]["listeners"]["nntp"]["allow"])

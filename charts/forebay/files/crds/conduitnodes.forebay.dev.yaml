@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:6a22bd0b58794b3b3cf00f0b8f021a4826aaf39f580f54529befab603a12611e
+    forebay.dev/checksum: sha256:67f99701eee70934b56f2653e19654140e1f28be889efaad240481131f3b829d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2235,7 +2235,9 @@ spec:
                     timeout: 10s
               authentication:
                 description: Datagram authentication with a keyed hash (MAC), and the rights of devices. The traffic is not
-                  encrypted. If omitted, anyone who can reach the node can join.
+                  encrypted. If omitted, the node admits only the peers that have the key in the Secret `forebay-conduit-key`,
+                  which the operator generates for the namespace's nodes. Outside Kubernetes, it then admits only peers on
+                  loopback.
                 type: object
                 properties:
                   keys:
@@ -2403,6 +2405,9 @@ spec:
                     - name
                 required:
                 - keys
+              allowAnonymous:
+                description: 'Whether anyone who can reach the node may publish and subscribe, without a key. Default: false.'
+                type: boolean
               congestion:
                 description: Congestion handling for publishers that do not specify their own.
                 type: object
@@ -2806,6 +2811,10 @@ spec:
               message: is required when congestion.policy is spill; set it or change congestion.policy
               reason: FieldValueRequired
               fieldPath: .spillRef
+            - rule: '!(has(self.authentication) && has(self.allowAnonymous))'
+              message: cannot be set together with authentication; remove one of them
+              reason: FieldValueForbidden
+              fieldPath: .allowAnonymous
             - rule: '!self.hostNetwork || self.?listeners.?grpc.?port.orValue(1024) >= 1024'
               message: must be at least 1024 with hostNetwork
               fieldPath: .listeners.grpc.port

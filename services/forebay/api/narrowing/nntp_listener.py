@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from forebay.api.v1alpha1 import NntpListener, Outfeed, OutfeedSpec
-from forebay.util.networks import parse_network
+from forebay.util.networks import LOOPBACK_NETWORKS, parse_network
 
 
 def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
@@ -32,6 +32,10 @@ def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
     }
     lists = {"allow": _common_networks(listener.allow, _valid_items(stated, "allow")), "users": tuple(users.values())}
     rules = {name: items for name, items in lists.items() if _field(stated, name) is not None}
+    if rules and not (listener.allow or listener.users):
+        # Such a listener admits only loopback, and either list would admit other addresses.
+        wanted = _valid_items(stated, "allow") if "allow" in rules else LOOPBACK_NETWORKS
+        rules["allow"] = _common_networks(LOOPBACK_NETWORKS, wanted)
     tls = _validated("tls", _field(stated, "tls")) or listener.tls
     is_removed = not all(rules.values()) or (stated is None and _is_spelled_correctly(spec, previous.spec))
     restricted = None if is_removed else listener.model_copy(update={**rules, "tls": tls})

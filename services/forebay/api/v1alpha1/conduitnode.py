@@ -325,6 +325,7 @@ class ConduitNodeSpec(ServiceSpec):
         # Every member of a group receives all that is sent to it.
         AtMostOne(("listeners.multicast", "authentication.devices")),
         RequiredWhen("spillRef", "congestion.policy", ("spill",)),
+        AtMostOne(("authentication", "allowAnonymous")),
     )
     transitions: ClassVar[tuple[Transition, ...]] = (
         *(
@@ -405,8 +406,11 @@ class ConduitNodeSpec(ServiceSpec):
     authentication: Authentication | None = None
     """Datagram authentication with a keyed hash (MAC), and the rights of devices. The traffic is not encrypted.
 
-    If omitted, anyone who can reach the node can join.
+    If omitted, the node admits only the peers that have the key in the Secret `forebay-conduit-key`, which the operator
+    generates for the namespace's nodes. Outside Kubernetes, it then admits only peers on loopback.
     """
+    allow_anonymous: Flag | None = None
+    """Whether anyone who can reach the node may publish and subscribe, without a key. Default: false."""
     congestion: CongestionDefault = CongestionDefault()
     """Congestion handling for publishers that do not specify their own."""
     spill_ref: Reference | None = None
@@ -452,3 +456,8 @@ class ConduitNode(Resource):
     """Standard object metadata."""
     spec: ConduitNodeSpec
     """Desired state of the resource."""
+
+    @property
+    def has_default_admission(self) -> bool:
+        """Whether the spec leaves it to the default which peers are admitted."""
+        return self.spec.authentication is None and not self.spec.allow_anonymous

@@ -53,13 +53,13 @@ class NntpListener(Model):
     port: Port = 1119
     """Port to listen on."""
     allow: Annotated[Items[Network], Field(min_length=1, max_length=256)] | None = None
-    """Addresses and networks that may connect. If omitted, all may.
+    """Addresses and networks that may connect. In Kubernetes, the NetworkPolicy admits these networks too.
 
-    In Kubernetes, the NetworkPolicy admits these networks too. With neither `allow` nor `users`, the NetworkPolicy
-    admits only Forebay's pods in the namespace.
+    With only `users`, all addresses may connect. With neither, only loopback may. In Kubernetes, such a listener
+    instead requires a generated password, which the Peerfeeds that name this Outfeed in `target` send.
     """
     users: Annotated[Items[Auth], Field(min_length=1, max_length=100)] | None = None
-    """Accounts for feeders, which log in with AUTHINFO. If omitted, no login is required."""
+    """Accounts for feeders, which log in with AUTHINFO. If only `allow` is set, no login is required."""
     tls: NntpListenerTls | None = None
     """TLS settings. If set, every feeder must use TLS. If omitted, connections are not encrypted."""
     max_connections: Annotated[int, Integer(1, 10_000, "connections")] = 200
@@ -168,7 +168,7 @@ class OutfeedSpec(ServiceSpec):
             "service.type",
             ("NodePort", "LoadBalancer"),
             "listeners.nntp",
-            "anyone could send articles",
+            "no feeder outside the cluster could log in",
             unless=("listeners.nntp.allow", "listeners.nntp.users"),
         ),
     )

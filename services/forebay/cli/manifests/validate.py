@@ -13,6 +13,7 @@ from forebay.cli.terminal import echo
 from forebay.conduit.configuration import ConduitEnvironment
 from forebay.conduit.specs import multicast_warnings
 from forebay.hosting.addresses import nntp_host
+from forebay.hosting.admission_warnings import admission_warnings
 from forebay.hosting.defaults import cluster_risks
 from forebay.hosting.documents import build_document
 from forebay.hosting.service_kind import service_kind, service_resources
@@ -44,7 +45,7 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         if not node.spec.host_network  # Such a manifest is for a cluster, where a node listens on all addresses.
         for warning in multicast_warnings(node.spec, ConduitEnvironment.address)
     ]
-    warnings += map(str, cluster_risks(manifests))
+    warnings += map(str, (*cluster_risks(manifests), *admission_warnings(manifests)))
     if output is Output.JSON:
         resources = [{"kind": kind, "namespace": namespace, "name": name} for kind, namespace, name in identities]
         print_json({"valid": True, "problems": [], "warnings": warnings, "resources": resources})

@@ -11,6 +11,10 @@ MAX_FAILED_LOGINS = 3
 """Failed logins after which a connection is closed."""
 TLS_REQUIRED = b"483 TLS is required: send STARTTLS\r\n"
 LOGIN_REQUIRED = b"480 login is required: send AUTHINFO USER and AUTHINFO PASS\r\n"
+DENIAL_REASONS = {
+    TLS_REQUIRED: "it has not started TLS: make it send STARTTLS, or remove spec.listeners.nntp.tls",
+    LOGIN_REQUIRED: "it has not logged in: give it an account in spec.listeners.nntp.users, or set only allow",
+}
 
 
 def feeder_address(host: str) -> str:
@@ -23,10 +27,10 @@ def feeder_address(host: str) -> str:
 
 @dataclass(frozen=True)
 class ListenerAccess:
-    """The access rules of the NNTP listener: allowed networks, passwords and TLS. The default allows anyone."""
+    """The access rules of the NNTP listener: allowed networks, passwords and TLS."""
 
     networks: tuple[IPv4Network | IPv6Network, ...] = ()
-    """Networks that may connect; empty allows all."""
+    """Networks that may connect. If empty, all may if a login is required, and otherwise only loopback."""
     passwords: Mapping[str, Secret] = field(default_factory=dict)
     """Passwords by user name; empty requires no login."""
     tls: ssl.SSLContext | None = None
@@ -41,7 +45,7 @@ class ListenerAccess:
 
     def allows(self, host: str) -> bool:
         """Return whether an IP address may connect. IPv4 networks also apply on a dual-stack socket."""
-        if not self.networks:
+        if self.passwords and not self.networks:
             return True
         try:
             address = ip_address(host)
@@ -49,7 +53,7 @@ class ListenerAccess:
             return False
         if isinstance(address, IPv6Address):
             address = address.ipv4_mapped or address
-        return any(address in network for network in self.networks)
+        return any(address in network for network in self.networks) if self.networks else address.is_loopback
 
 
 class FeederSession:
@@ -60,12 +64,16 @@ class FeederSession:
         access: ListenerAccess = ListenerAccess(),
         on_failure: Callable[[], None] = lambda: None,
         on_login: Callable[[str], str] = lambda _: "",
+        on_denial: Callable[[str], None] = lambda _: None,
     ) -> None:
         """Create the TLS and login state for a new connection.
 
         `on_failure` is called for each failed login. `on_login` is called with the user name at a login. It returns the
-        reason to refuse that user, or "" to let the user in.
+        reason to refuse that user, or "" to let the user in. `on_denial` is called with the reason when an offer is
+        first denied.
         """
+        self._on_denial = on_denial
+        self._is_reported = False
         self._on_login = on_login
         self.denial = b""
         """The NNTP error reply for commands that offer articles, if the client must first start TLS or log in.
@@ -102,6 +110,13 @@ class FeederSession:
             self.denial = LOGIN_REQUIRED
         else:
             self.denial = b""
+
+    def deny(self) -> bytes:
+        """Return the reply to an offer from a client that must first start TLS or log in, and report it once."""
+        if not self._is_reported:
+            self._is_reported = True
+            self._on_denial(DENIAL_REASONS[self.denial])
+        return self.denial
 
     def secured(self) -> None:
         """Record that the STARTTLS handshake is complete."""

@@ -143,7 +143,7 @@ class FeederConnection(asyncio.Protocol):
         self.reader = CommandReader(context.settings.max_article_bytes)
         self._context = context
         failed = partial(self._log_denial, "wrong user name or password")
-        self._session = FeederSession(context.settings.access, failed, self._join)
+        self._session = FeederSession(context.settings.access, failed, self._join, self._log_denial)
         self._server = NntpServer(self.reader, context.intake, context.claims, self._session, context.rejected)
         self._stats: FeederStats | None = None
         self._gathered = GatheredInput()
@@ -170,7 +170,7 @@ class FeederConnection(asyncio.Protocol):
         self._login_timer = self._loop.call_later(context.settings.login_seconds, self._check_login)
         if not context.settings.access.allows(self._peer[0]):
             context.counts.refused_connections += 1
-            self._log_denial("the address is not in spec.listeners.nntp.allow")
+            self._log_denial("the address is not in spec.listeners.nntp.allow: add it there")
             self._finish(ReplyBatch([b"502 your address is not allowed\r\n"], closing=True))
         elif context.draining:
             context.counts.refused_connections += 1

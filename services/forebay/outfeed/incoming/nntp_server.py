@@ -202,7 +202,7 @@ class NntpServer:
         denial = self._session.denial
         for command in commands:
             if denial and command.verb in _FEEDING_COMMANDS:
-                batch.answers.append(denial)
+                batch.answers.append(self._session.deny())
             elif command.verb == b"TAKETHIS":
                 self._takethis(command, batch)
             elif command.verb == b"CHECK" and not command.error and not message_id_problem(command.argument):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import groupby
 from math import inf
 from operator import itemgetter
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Any, cast
 
 from forebay.protocols.conduit.session.peer import Peer, PeerState
 from forebay.protocols.conduit.session.problems import ProblemKind
@@ -13,6 +13,7 @@ from forebay.protocols.conduit.session.session_manager import AddressedMessage
 from forebay.protocols.conduit.wire.authentication import OWN, REPLAYED, WRONG_HASH, Rejection
 from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS
+from forebay.protocols.conduit.wire.locators import Locator
 from forebay.protocols.conduit.wire.messages import (
     Accept,
     AckNack,
@@ -56,6 +57,7 @@ SESSIONLESS = frozenset({Scout, Hello, Open, Close, Ping})
 
 Receiving one does not show that the peer still has its session, so it does not resume a suspended session.
 """
+NOT_LOOPBACK = Rejection("its sender is not on loopback")
 MAX_RUN_BYTES = 64 << 10
 """Maximum total bytes of consecutive datagrams that are processed together and acknowledged once.
 
@@ -79,6 +81,8 @@ class DatagramReceiver:
         dispatch: DatagramDispatcher,
         wake: Callable[[], None],
         authenticator: Authenticator | None = None,
+        *,
+        loopback_only: bool = False,
     ) -> None:
         """Create a receiver. If an `authenticator` is given, it checks the signatures of incoming datagrams.
 
@@ -100,15 +104,25 @@ class DatagramReceiver:
         self._dispatch = dispatch
         self._wake = wake
         self._authenticator = authenticator
+        self._loopback_only = loopback_only
         self._scouted_at = -inf
 
     def receive(self, datagrams: Sequence[tuple[bytes, Hashable]], now: float) -> Iterator[list[AddressedDatagram]]:
         """Process datagrams, each with its source, and yield the replies as they arise."""
+        if self._loopback_only:
+            datagrams = self._from_loopback(datagrams)
         if self.gate is not None:
             return self._receive_gated(self.gate, datagrams, now)
         if self._authenticator is not None:
             return self._receive_signed(self._authenticator, datagrams, now)
         return self._receive_verified(datagrams, now)
+
+    def _from_loopback(self, datagrams: Sequence[tuple[bytes, Hashable]]) -> Sequence[tuple[bytes, Hashable]]:
+        """Return the datagrams that come from a loopback address, and report the other senders."""
+        refused = {source for source in {source for _, source in datagrams} if not _is_loopback(source)}
+        for source in refused:
+            self._report(NOT_LOOPBACK, source)
+        return [item for item in datagrams if item[1] not in refused] if refused else datagrams
 
     def _receive_signed(
         self, authenticator: Authenticator, datagrams: Sequence[tuple[bytes, Hashable]], now: float
@@ -345,6 +359,12 @@ class DatagramReceiver:
                 return sessions.on_keepalive(message, source, now)
             case _:
                 return []
+
+
+def _is_loopback(source: Any) -> bool:
+    """Return whether a TCP locator or a UDP socket address, as the kernel formats it, is on loopback."""
+    host: str = source.host if isinstance(source, Locator) else source[0]
+    return host == "::1" or host.startswith(("127.", "::ffff:127."))
 
 
 def _following(datagrams: Sequence[tuple[bytes, Hashable]], first: int, source: Hashable) -> Iterator[bytes]:

@@ -85,6 +85,7 @@ class Node:
             self._dispatch,
             self.wake,
             self.authenticator,
+            loopback_only=settings.loopback_only,
         )
         self.subscriber_manager = SubscriberManager(self.declarations, self.reception.withdrawals)
         self._publisher_manager = PublisherManager(

@@ -42,6 +42,8 @@ class NodeSettings:
 
     If set, datagrams without a valid signature are rejected, except those from devices that have no key.
     """
+    loopback_only: bool = False
+    """Whether datagrams are refused unless they come from a loopback address."""
     reassembly_bytes: int = 8 << 20
     """Maximum bytes of memory for reassembling one peer's fragmented samples. No such sample may be larger."""
     reassembly_seconds: float = 10.0

@@ -230,3 +230,24 @@ async def test_innfeed_logs_in_and_delivers_an_article(serving, intake, inn_send
     async with serving({"users": USERS, "allow": ["127.0.0.1"]}) as listener:
         await inn_sender.innfeed(listener.port)
     assert intake.stored == {ARTICLE.message_id: ARTICLE.wire}
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize(("nntp", "is_open"), [({}, False), ({"users": USERS}, True), ({"allow": ["192.0.2.7"]}, True)])
+def test_listener_admits_other_machines_only_with_allow_or_users(nntp, is_open):
+    access = selection(nntp).nntp_access
+    assert access.allows("192.0.2.7") is access.allows("::ffff:192.0.2.7") is is_open
+    assert access.allows("::1") is access.allows("::ffff:127.0.0.1") is ("allow" not in nntp)
+
+
+@pytest.mark.quick
+async def test_offers_without_a_login_are_logged_once_with_the_remedy(serving):
+    with capture_logs() as logs:
+        async with serving({"users": USERS}) as listener:
+            reader, writer = await asyncio.open_connection("127.0.0.1", listener.port)
+            writer.write(b"CHECK <one@example>\r\nCHECK <two@example>\r\nQUIT\r\n")
+            assert (await reader.read()).count(b"\n480 ") == 2
+            writer.close()
+    [entry] = (entry for entry in logs if entry["event"] == "feeder denied")
+    assert "spec.listeners.nntp.users" in entry["reason"]
+    assert "127.0.0.1" in str(entry["peer"])

@@ -300,26 +300,6 @@ async def test_service_monitor_is_deleted_when_monitoring_is_disabled(harness):
     assert (SERVICE_MONITOR.kind, "news", "hub-outfeed") not in harness.kube.objects
 
 
-def nntp_exposure(harness):
-    """The type of the Outfeed's Service, and whether its NetworkPolicy restricts the NNTP port."""
-    rules = harness.kube.get(NETWORK_POLICY, "hub-outfeed")["spec"]["ingress"]
-    return harness.kube.get(SERVICE, "hub-outfeed")["spec"]["type"], "from" in rules[1]
-
-
-@pytest.mark.parametrize("failure", [{"refused": {"hub": "Secret feeders not found"}}, {"reachable": False}])
-async def test_a_running_nntp_listener_is_exposed_only_once_it_requires_the_login(running, failure):
-    running.apply(outfeed(listeners={"nntp": {}}))
-    await running.settle()
-    vars(running.service()).update(failure)
-    running.apply(outfeed(listeners={"nntp": {"users": [auth("feeders")]}}, service={"type": "LoadBalancer"}))
-    await running.settle()
-    await running.verify()
-    assert nntp_exposure(running) == ("ClusterIP", True)
-    vars(running.service()).update(refused={}, reachable=True)
-    await running.verify()
-    assert nntp_exposure(running) == ("LoadBalancer", False)
-
-
 async def test_a_moved_operator_is_admitted_although_it_cannot_reach_the_pod(running):
     running.apply(outfeed(listeners={"nntp": {"allow": ["192.0.2.0/24"]}}))
     await running.settle()

@@ -43,6 +43,7 @@ CHANGES = {
     "authentication.keys": KEYS,
     "authentication.devices": [{"name": "legacy", "networks": ["192.0.2.0/28"]}],
     "authentication.tolerance": "9s",
+    "allowAnonymous": True,
     "congestion": {"policy": "drop"},
     "spillRef": {"name": "main"},
     "resources": [{"uri": "/plant"}],
@@ -83,7 +84,7 @@ POD_LEVEL_FIELDS = {"hostNetwork", "listeners.grpc", "listeners.health"}
 
 def spec(field=None):
     """Build a spec with authentication keys and a changed value for `field`."""
-    given = {"authentication": dict(KEYED)}
+    given = {} if field == "allowAnonymous" else {"authentication": dict(KEYED)}
     if field:
         section, _, name = field.rpartition(".")
         (given.setdefault(section, {}) if section else given)[name] = CHANGES[field]
@@ -99,7 +100,7 @@ def test_restart_test_cases_cover_every_conduitnode_field():
 
 @pytest.mark.parametrize("field", CHANGES)
 def test_operator_and_service_agree_on_which_fields_need_a_restart(field):
-    before, after = conduitnode(**spec()), conduitnode(**spec(field))
+    before, after = conduitnode(**({} if field == "allowAnonymous" else spec())), conduitnode(**spec(field))
     rolls = resources.restart_fields(before) != resources.restart_fields(after)
     stays = specs.restart_only_fields(before.spec) != specs.restart_only_fields(after.spec)
     assert before != after

@@ -44,9 +44,10 @@ unexposed_services = pytest.mark.parametrize(
         (objects_of_router, router(listeners=ROUTER_LISTENERS)),
         (objects_of_outfeed, outfeed(listeners={"nntp": FEEDERS})),
         (objects_of_outfeed, outfeed(listeners={"nntp": NETWORKS})),
+        (objects_of_outfeed, outfeed(listeners={"nntp": {}})),
         (objects_of_store, store(listeners={"amqp": {}, "mqtt": {}}, externalService=INSIDE)),
     ],
-    ids=["announcer", "conduitnode", "router", "outfeed-users", "outfeed-allow", "store"],
+    ids=["announcer", "conduitnode", "router", "outfeed-users", "outfeed-allow", "outfeed", "store"],
 )
 
 
@@ -99,8 +100,6 @@ def test_exposed_client_service_keeps_its_clients_but_not_its_metrics_open(nntp)
 def test_ports_for_forebay_alone_do_not_admit_the_clients():
     mirrored = store(mirrors=1, listeners={"amqp": {}})
     assert peers(objects_of_store(mirrored, NARROWED))[2] == peers(objects_of_store(mirrored))[2]
-    trusting = outfeed(listeners={"nntp": {}})
-    assert peers(objects_of_outfeed(trusting, NARROWED))[1] == peers(objects_of_outfeed(trusting))[1]
 
 
 def test_empty_list_admits_only_forebay_and_leaves_the_other_audience_alone():

@@ -152,11 +152,11 @@ def test_headless_service_publishes_pods_before_they_are_ready():
     assert find_one(objects_of_outfeed(), "StatefulSet")["spec"]["serviceName"] == "hub-outfeed-pods"
 
 
-def test_unprotected_nntp_port_admits_only_forebay_pods_in_the_namespace():
+def test_default_nntp_port_admits_the_namespace():
     rules = find_one(objects_of_outfeed(outfeed_with_nntp()), "NetworkPolicy")["spec"]["ingress"]
     assert [rule.get("from") for rule in rules] == [
         [OWN_NAMESPACE],
-        [{"podSelector": {"matchLabels": FOREBAY_LABELS}}],
+        [OWN_NAMESPACE],
         DEFAULT_MONITORS,
     ]
 

@@ -205,7 +205,7 @@ spec:
         app.kubernetes.io/managed-by: forebay-operator
         forebay.dev/uid: 7d3f1e52-6f0a-4c1b-9a57-0f6c2b9d4e11
       annotations:
-        forebay.dev/node: 4ff64f8f2da3f6fb18769bd168ede7df
+        forebay.dev/node: d5b8d6015e04a083326ee5bdca2a6019
         forebay.dev/spill: '0123'
     spec:
       containers:

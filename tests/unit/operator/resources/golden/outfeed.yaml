@@ -124,10 +124,7 @@ spec:
     - port: 1119
       protocol: TCP
     from:
-    - podSelector:
-        matchLabels:
-          app.kubernetes.io/part-of: forebay
-          app.kubernetes.io/managed-by: forebay-operator
+    - podSelector: {}
   - ports:
     - port: 9119
       protocol: TCP
