@@ -54,7 +54,7 @@ class AckPoller:
         self._quiet_since = inf
         """Time from which the wait for the next SYNCH (a request for an acknowledgement) is measured.
 
-        It is reset by a SYNCH, by an acknowledgement that makes progress, and when an idle channel starts sending.
+        It is reset by a SYNCH, by progress of the slowest receiver, and when an idle channel starts sending.
         """
         self._doublings = 0
 
@@ -105,7 +105,7 @@ class AckPoller:
     def progressed(self, now: float) -> None:
         """Reset the backoff of acknowledgement requests.
 
-        Call it after an acknowledgement that covers new samples, or when an idle channel starts sending.
+        Call it after the slowest receiver has acknowledged new samples, or when an idle channel starts sending.
         """
         self._quiet_since, self._doublings = now, 0
 

@@ -566,12 +566,15 @@ class TransmitConduit:
                 return self._inform(peer, now)
             if number < acked:
                 return []
-            if acked == self.window.base:
+            is_slowest = acked == self.window.base
+            if is_slowest:
                 paused = isinstance(message, SelectiveAck) and message.paused
                 self.datagram_size.answered(now, stuck=number == acked and not paused)
             if self.members.acknowledge(peer, number):
                 self._release()
-                self._polls.progressed(now)
+                # A member that has refused samples requests them only when it is polled, however busy the others are.
+                if is_slowest:
+                    self._polls.progressed(now)
             if isinstance(message, SelectiveAck) and self.peer is not None:
                 self._on_selective(number, message, now)
                 return self._retransmit(now)

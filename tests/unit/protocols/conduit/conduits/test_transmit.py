@@ -252,6 +252,16 @@ def test_acknowledgement_resets_the_synch_backoff():
     assert synchs(sender.housekeep(SETTINGS.synch_interval)) == [(1, 3, 2)]
 
 
+def test_progress_of_other_members_does_not_postpone_the_synch_for_the_slowest():
+    sender = Sender(members=(1, 2))
+    sent = []
+    for number in range(1, 11):
+        sender.write(1)
+        sender.receive_ack(1, number)
+        sent += sender.housekeep(SETTINGS.synch_interval * 0.9)
+    assert 2 in [peer for peer, *_ in synchs(sent)]
+
+
 def test_synch_is_unicast_when_only_one_member_lags():
     sender = Sender(members=(1, 2))
     sender.write(3)
