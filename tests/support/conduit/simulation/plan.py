@@ -135,9 +135,10 @@ class Plan:
             return Wait.ALWAYS
         if call.skip_suspended:
             return Wait.NEVER
-        # The session of a suspended peer ends early if its full window holds up the others.
-        resumes = not self._has_small_window and silence < LEASE + self.resume_period - SESSION_MARGIN
-        if resumes:
+        # The session of a suspended peer ends early if it holds up the others: with its full window, or by leaving no
+        # room in the group's congestion window.
+        may_end_early = self._has_small_window or receiver.is_in_group
+        if not may_end_early and silence < LEASE + self.resume_period - SESSION_MARGIN:
             return Wait.ALWAYS
         return Wait.NEVER if receiver.is_in_group else Wait.DURING_SESSION
 
