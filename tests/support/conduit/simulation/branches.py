@@ -57,8 +57,8 @@ def counted_branches():
     """Yield a counter whose keys describe the branches. Those that were never taken stay at 0."""
     counts = Counter()
 
-    def count(condition, value):
-        counts[f"{condition}: {bool(value)}"] += 1
+    def count(if_true, if_false, value):
+        counts[if_true if value else if_false] += 1
         return value
 
     with ExitStack() as stack:
@@ -131,4 +131,5 @@ class _Instrumenter(ast.NodeTransformer):
         self._texts[text] += 1
         condition = f"{self._place}: {text}" + " (again)" * (self._texts[text] - 1)
         self.branches += (f"{condition}: {outcome}" for outcome in outcomes)
-        return ast.Call(ast.Name(HOOK, ast.Load()), [ast.Constant(condition), value], [])
+        branches = [ast.Constant(f"{condition}: {outcome}") for outcome in (True, False)]
+        return ast.Call(ast.Name(HOOK, ast.Load()), [*branches, value], [])
