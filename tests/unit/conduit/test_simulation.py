@@ -20,6 +20,8 @@ PLANTED_FAULTS = {
     planted_faults.confirmation_in_the_stream_covers_later_batches: 9,
     planted_faults.peer_is_acknowledged_before_redis_has_its_samples: 0,
     planted_faults.client_is_confirmed_before_redis_has_its_samples: 0,
+    planted_faults.arrival_report_omits_discards: 43,
+    planted_faults.blocked_writes_are_not_reported_as_lost: 3,
 }
 """Each fault with the seed to try first. If the timing of the product changes, another seed may have to catch it."""
 
@@ -63,4 +65,4 @@ def test_simulation_catches_a_planted_fault(plant):
         seeds = PLANTED_FAULTS[plant], *range(SEEDS)
         violations = next(filter(None, (simulate(seed).violations for seed in seeds)), None)
     assert violations
-    assert violations[0].startswith(("confirmed, but", "more copies"))
+    assert violations[0].startswith(("confirmed", "acknowledged", "counted", "wrong", "more copies"))

@@ -9,6 +9,9 @@ situations in which faults meet (`scenarios.py`). The ledger (`ledger.py`) check
 - Soon after the last fault and the backlog that it has left, all calls succeed within their timeouts.
 - No call or task fails with an undocumented error.
 
+The package `checks` compares the claims of each layer below the call with the facts, at the moment at which they are
+made: acknowledgements, counts of discards and losses, outcomes, and waits for Redis.
+
 UDP (`udp.py`), gRPC's channel (`grpc_channel.py`) and Redis (`redis.py`) are fakes. There is no TCP, and no peer of the
 last release. `planted_faults.py` has the mistakes that prove that the simulation can fail, and `branches.py` shows
 which of the confirming code it reaches.

@@ -34,8 +34,6 @@ BUNCH_CALLS = 1.5, 5, 20
 CHURN_SECONDS = 0.005, 0.05, 0.3
 """The times for which a subscription stays open, or closed, during `FaultKind.CHURN`."""
 LIMITED_SAMPLE = 2000
-NOISE_SAMPLE = b"0"
-"""The ledger's own samples begin at 1."""
 DISCONNECTED = UnavailableError, NotFoundError
 """The errors of a first attachment or declaration, which the gRPC client does not repeat."""
 
@@ -220,7 +218,7 @@ async def _make_bursts(world, machine, start_call):
 async def _make_noise(world, publish):
     while not world.is_healed:
         with suppress(ExpiredError):
-            await publish([NOISE_SAMPLE] * world.loop.random.randint(1, 3))
+            await publish(world.ledger.make_noise(world.loop.random.randint(1, 3)))
         await asyncio.sleep(world.loop.random.expovariate(5))
 
 

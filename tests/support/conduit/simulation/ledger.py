@@ -75,6 +75,16 @@ class Ledger:
         self._calls_by_sample.update(dict.fromkeys(samples, self.calls[-1]))
         return self.calls[-1]
 
+    def make_noise(self, count):
+        """Return unique samples that belong to no call."""
+        return [b"-%d" % next(self._sample_numbers) for _ in range(count)]
+
+    def call_of(self, sample):
+        return self._calls_by_sample[sample]
+
+    def is_stored(self, sample):
+        return sample in self._stored
+
     def abandon_calls(self, publisher):
         """Record that a publisher's process has ended."""
         for call in self.calls:

@@ -10,10 +10,11 @@ from unittest.mock import patch
 import structlog
 
 from forebay.client.conduit import Subscription
-from forebay.conduit.durable.formats import Overflow
 from forebay.conduit.durable.subscription import DurableSubscription
 from forebay.conduit.streams.subscriber_queue import SubscriberQueue
 from forebay.protocols.conduit.transport.incarnation_counter import INCARNATIONS
+from support.conduit.simulation.checks import checking_patches
+from support.conduit.simulation.checks.facts import is_excused_now
 from support.store.simulation.loop import PROCESS
 
 TRANSPORT = "forebay.protocols.conduit.transport"
@@ -58,6 +59,8 @@ def simulated(world):
     with ExitStack() as stack:
         for replacement in patches:
             stack.enter_context(replacement)
+        for replacement in checking_patches(world):
+            stack.enter_context(replacement)
         stack.enter_context(_repeatable_hashes())
         stack.enter_context(_captured_logs(world))
         yield
@@ -75,19 +78,15 @@ def _observed(take, ledger):
 def _observed_archives(ledger):
     take, release = DurableSubscription.__call__, DurableSubscription._release
 
-    def may_drop(subscription):
-        has_outage = subscription.problem or not subscription._spill.available
-        return has_outage and subscription.log.state.overflow is Overflow.DROP_OLDEST
-
     def take_and_record(subscription, delivery):
         taken = take(subscription, delivery)
         ledger.record_buffered(subscription, delivery.payloads[:taken])
-        if may_drop(subscription):
+        if is_excused_now(subscription):
             ledger.excuse(subscription)
         return taken
 
     def excuse_and_release(subscription, count):
-        if subscription.deleted or may_drop(subscription):
+        if is_excused_now(subscription):
             ledger.excuse(subscription)
         release(subscription, count)
 
@@ -102,11 +101,11 @@ def _repeatable_hashes():
     hashed = []  # Keeps the objects alive, so that no address is used twice.
 
     def number_of(instance):
-        number = numbers.get(id(instance))
-        if number is None:
-            number = numbers[id(instance)] = len(hashed)
+        try:
+            return numbers[id(instance)]
+        except KeyError:
             hashed.append(instance)
-        return number
+            return numbers.setdefault(id(instance), len(numbers))
 
     for kind in _classes_hashed_by_address():
         kind.__hash__ = number_of

@@ -11,7 +11,10 @@ from forebay.protocols.conduit.conduits.ack_holds import AckHolds
 from forebay.protocols.conduit.conduits.discards import DiscardTally
 from forebay.protocols.conduit.conduits.publisher import Publisher
 from forebay.protocols.conduit.conduits.publisher_route import PublisherRoute
+from forebay.protocols.conduit.conduits.receive import ReceiveConduit
+from forebay.protocols.conduit.conduits.writer import ConduitWriter
 from forebay.protocols.conduit.deliver_call import DeliverCall
+from forebay.protocols.conduit.wire.messages import DiscardAck
 
 
 def loss_does_not_void_an_attempt():
@@ -62,6 +65,20 @@ def peer_is_acknowledged_before_redis_has_its_samples():
 
 def client_is_confirmed_before_redis_has_its_samples():
     return patch.object(DurableManager, "stored", AsyncMock())
+
+
+def arrival_report_omits_discards():
+    arrival_report = ReceiveConduit.arrival_report
+
+    def report_without_discards(conduit, withheld):
+        report = arrival_report(conduit, withheld)
+        return report.ack if isinstance(report, DiscardAck) else report
+
+    return patch.object(ReceiveConduit, "arrival_report", report_without_discards)
+
+
+def blocked_writes_are_not_reported_as_lost():
+    return patch.object(ConduitWriter, "leave", lambda writer, peer: writer.conduit.leave(peer))
 
 
 def _altered_reports(alter):

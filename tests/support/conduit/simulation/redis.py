@@ -89,10 +89,15 @@ class SubscriptionTable(MemoryTimetable):
 
     async def change(self, put, struck, *, force=False):
         await self._transmit(self._connection)
-        await super().change(put, struck)
+        self.apply(put, struck)
         if not self.needs_sync:
-            self._write_to_disk(self.rows)
+            self.write_to_disk(self.rows)
         await self._transmit(self._connection)
+
+    def apply(self, put, struck):
+        self.rows.update({row.key: row for row in put})
+        for key in struck:
+            self.rows.pop(key, None)
 
     def sync_point(self):
         return partial(self._sync, self._connection, dict(self.rows))
@@ -100,7 +105,7 @@ class SubscriptionTable(MemoryTimetable):
     async def _sync(self, connection, rows):
         await self._redis.pause(SLOW_SYNC_SECONDS if self._redis.is_slow else SYNC_SECONDS)
         await self._transmit(connection)
-        self._write_to_disk(rows)
+        self.write_to_disk(rows)
         await self._transmit(connection)
 
     async def _transmit(self, connection):
@@ -108,7 +113,7 @@ class SubscriptionTable(MemoryTimetable):
         if connection != self._redis.restarts:
             raise SpillUnavailableError("the connection was lost")
 
-    def _write_to_disk(self, rows):
+    def write_to_disk(self, rows):
         for key, row in rows.items():
             if key != STATE_KEY and key not in self.rows_on_disk:
                 self._redis.world.ledger.record_stored(self, decode_delivery(row.value).samples, self._redis.node)
