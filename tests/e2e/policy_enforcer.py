@@ -10,8 +10,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from e2e.cluster import Cluster
-from e2e.policy_rules import TABLE, pods_of, ruleset
 from support.common.prerequisites import missing
+from support.kube.policy_rules import TABLE, pods_of, ruleset
 
 NODE_NETWORK = Path("/run/netns/forebay-cluster")
 STEP_SECONDS = 1.0

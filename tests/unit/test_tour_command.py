@@ -357,15 +357,6 @@ def test_steps_of_the_page_are_explained_and_run_until_one_fails(machine):
     assert '"createsCrds": "true"' in machine.read("input")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("is_locked", [False, True])
-def test_tour_is_locked_down_before_its_first_call_only_on_request(machine, is_locked):
-    machine.run("--images", "a:1", "b:1", *["--locked-down"] * is_locked)
-    assert ("networkPolicy.clients=[]" in machine.installation()) is is_locked
-    before_calls = machine.read("calls").partition("kubectl forebay")[0]
-    assert ("-f examples/tour/access" in before_calls) is is_locked
-
-
 def test_cleanup_runs_the_whole_section_if_the_tour_created_everything(machine):
     machine.had_a_tour(created=True)
     machine.run("--clean")

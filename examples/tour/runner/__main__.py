@@ -17,7 +17,6 @@ import cluster
 
 ENGINES = {"SparkApplication": "With a Spark operator", "Job": "Without a Spark operator"}
 """The section of the page for each engine."""
-NO_OTHER_PEERS = "--set-json 'networkPolicy.clients=[],networkPolicy.metrics=[]'"
 
 
 def tour(options: argparse.Namespace) -> None:
@@ -45,7 +44,7 @@ def tour(options: argparse.Namespace) -> None:
             Images(*options.images) if options.images else build_and_load(options.builder, options.registry, context)
         )
         try:
-            install_and_follow(namespace, images, engine, options.values, locked_down=options.locked_down)
+            install_and_follow(namespace, images, engine, options.values)
         except TourError as error:
             remedy = f"See `kubectl get pods -n {namespace}`. To start again, first run `{clean_command(namespace)}`."
             raise TourError(f"{error}\n{remedy}") from error
@@ -59,7 +58,7 @@ def choose_engine(namespace: str) -> str:
     return "Job"
 
 
-def install_and_follow(namespace: str, images: Images, engine: str, values: Path | None, *, locked_down: bool) -> None:
+def install_and_follow(namespace: str, images: Images, engine: str, values: Path | None) -> None:
     crds = cluster.crds()
     helm_options = f"--hide-notes {images.helm_options()}"
     if values:
@@ -67,15 +66,11 @@ def install_and_follow(namespace: str, images: Images, engine: str, values: Path
     # The chart itself leaves CRDs alone only if no release owns them.
     if any("meta.helm.sh/release-name" in each["metadata"]["annotations"] for each in crds):
         helm_options += " --set crds.enabled=false"
-    if locked_down:
-        helm_options += f" {NO_OTHER_PEERS}"
     record.write(namespace, creates_crds=not crds)
     page = Page(namespace, helm_options)
     for heading in page.headings("Install the operator", "Clean up"):
         if heading == ENGINES[engine] or heading not in ENGINES.values():
             page.follow(heading)
-        if locked_down and heading == "Create the five services":
-            page.follow("Lock the tour down")
 
 
 def clean(options: argparse.Namespace) -> None:
@@ -156,7 +151,6 @@ def main() -> None:
     parser.add_argument("--images", nargs=2, type=tagged_image, metavar=("IMAGE", "SPARK_IMAGE"), help="build nothing")
     parser.add_argument("--values", type=Path, metavar="FILE", help="a file with values for the chart")
     parser.add_argument("--engine", choices=ENGINES, help="use this engine, and look for no Spark operator")
-    parser.add_argument("--locked-down", action="store_true", help="narrow the NetworkPolicies, and add access rules")
     parser.add_argument("--yes", action="store_true", help="do not ask before changing a cluster that is not local")
     options = parser.parse_args()
     try:

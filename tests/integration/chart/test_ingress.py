@@ -1,4 +1,4 @@
-"""The values that decide whom the NetworkPolicies admit. tests/e2e/test_locked_down_tour.py enforces the result."""
+"""The values that decide whom the NetworkPolicies admit. tests/e2e/test_enforced_policies.py enforces the result."""
 
 import pytest
 import yaml

@@ -137,15 +137,3 @@ def test_field_selector_filters_forwarders_by_announcer(apiserver, applied):
     selected = ("get", "fw", "-n", applied, "-o", "name", "--field-selector")
     assert "forwarder.forebay.dev/smallest" in apiserver.admin.kubectl(*selected, "spec.announcerRef.name=main").split()
     assert apiserver.admin.kubectl(*selected, "spec.announcerRef.name=other").split() == []
-
-
-def test_access_overlay_adds_rules_to_the_tour_and_survives_its_next_apply(apiserver):
-    options = "-n", apiserver.namespace("tour")
-    apiserver.admin.kubectl("apply", *options, "-f", EXAMPLES / "tour")
-    apiserver.admin.kubectl(
-        "apply", "--server-side", "--field-manager=access", *options, "-f", EXAMPLES / "tour" / "access"
-    )
-    apiserver.admin.kubectl("apply", *options, "-f", EXAMPLES / "tour")
-    spec = yaml.safe_load(apiserver.admin.kubectl("get", "store", "shop", *options, "-o", "yaml"))["spec"]
-    assert [rule["principal"] for rule in spec["access"]] == ["@forebay", "@clients"]
-    assert spec["memory"]["limit"] == "256MiB"

@@ -1,10 +1,10 @@
-"""Translates NetworkPolicies into nftables rules for the traffic of the pods of the test cluster."""
+"""Evaluates NetworkPolicies, and translates them into nftables rules for the pods of the test cluster."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from ipaddress import ip_address, ip_network
 
-from e2e.cluster import Body
+from support.kube.client import Body
 
 TABLE = "inet forebay-policies"
 POD_NETWORK = "10.88.0.0/16"
@@ -45,6 +45,16 @@ def ruleset(pods: Sequence[Pod], policies: Sequence[Body]) -> str:
     chains = "".join(_chain(direction, pods, policies) for direction in ("Egress", "Ingress"))
     chains += _node_chain(pods, policies)
     return f"add table {TABLE}\ndelete table {TABLE}\ntable {TABLE} {{\n{chains}}}\n"
+
+
+def admits(target: Pod, port: str, caller: Pod, policies: Sequence[Body]) -> bool:
+    """Return whether the ingress rules let a caller reach a port, which is given as `tcp/7672`."""
+    protocol, number = port.split("/")
+    for match in _allowed_ports("Ingress", target, caller, policies):
+        first, _, last = match.removeprefix(f"{protocol} dport ").partition("-")
+        if not match or (first.isdigit() and int(first) <= int(number) <= int(last or first)):
+            return True
+    return False
 
 
 def _chain(direction: str, pods: Sequence[Pod], policies: Sequence[Body]) -> str:

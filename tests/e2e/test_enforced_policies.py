@@ -1,4 +1,4 @@
-"""The locked-down tour, in a namespace that denies ingress by default, with the NetworkPolicies enforced.
+"""The tour, in a namespace that denies ingress by default, with the NetworkPolicies enforced.
 
 The tests run in order, on one installation.
 """
@@ -46,7 +46,7 @@ def namespace(release: Release, cluster: Cluster, tmp_path_factory: pytest.TempP
 
 @pytest.fixture(scope="module")
 def printed(namespace: ClusterNamespace) -> str:
-    return make(namespace, "tour", f"{OPTIONS} --locked-down")
+    return make(namespace, "tour", OPTIONS)
 
 
 @pytest.fixture(scope="module")
@@ -110,9 +110,7 @@ def test_tour_prints_what_the_page_shows(printed: str, heading: str):
     checked_section(printed, heading)
 
 
-def test_every_service_has_access_rules_and_answers_the_operator(tour: ClusterNamespace):
-    services = tour.cluster.items("stores,routers,conduitnodes,announcers,outfeeds,shovels", NAMESPACE)
-    assert {bool(each["spec"].get("access")) for each in services} == {True}
+def test_every_service_answers_the_operator(tour: ClusterNamespace):
     tour.until_ready()
 
 
@@ -166,7 +164,7 @@ def test_value_for_metrics_opens_only_the_health_ports(
     until(lambda: reached(foreign, ports(tour)) == ports(tour, name="health"))
 
 
-def test_cleanup_removes_the_locked_down_tour(tour: ClusterNamespace, release: Release):
+def test_cleanup_removes_the_tour(tour: ClusterNamespace, release: Release):
     release.assert_no_logged_errors()
     make(tour, "tour-clean")
     assert not tour.cluster.exists("namespace", NAMESPACE)
