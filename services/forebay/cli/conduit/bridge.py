@@ -69,7 +69,12 @@ def build_bridge(options: BridgeOptions) -> "Bridge":
     keys, peers = dict(map(parse_key, options.keys)), tuple(options.peers)
     node = as_input_error(
         lambda: ConduitNodeSettings(
-            options.listen, options.group or None, options.interface, peers=peers, keys=keys, wait_for_network=True
+            options.listen or None,
+            options.group or None,
+            options.interface,
+            peers=peers,
+            keys=keys,
+            wait_for_network=True,
         )
     )
     return as_input_error(lambda: Bridge(settings, node, session))

@@ -28,6 +28,8 @@ subscriptions = typer.Typer(
 )
 group.add_typer(subscriptions, name="subscriptions")
 
+LISTEN_HELP = "UDP address on which other nodes may connect. Port 0 picks a free port."
+
 JoinOption = Annotated[
     list[str] | None,
     typer.Option(
@@ -39,7 +41,7 @@ JoinOption = Annotated[
 ]
 ListenOption = Annotated[
     str,
-    typer.Option("--udp", metavar="HOST:PORT", help="With --join: UDP address to listen on. Port 0 picks a free port."),
+    typer.Option("--udp", metavar="HOST:PORT", help=f"With --join: {LISTEN_HELP}"),
 ]
 KeyOption = Annotated[
     list[str] | None,
@@ -72,9 +74,7 @@ InterfaceOption = Annotated[
     str,
     typer.Option("--interface", metavar="ADDRESS", help="IPv4 address of the multicast interface."),
 ]
-BridgeListenOption = Annotated[
-    str, typer.Option("--listen", metavar="udp/HOST:PORT", help="UDP address to listen on. Port 0 picks a free port.")
-]
+BridgeListenOption = Annotated[str, typer.Option("--listen", metavar="udp/HOST:PORT", help=LISTEN_HELP)]
 KeysOption = Annotated[
     list[str] | None,
     typer.Option(
@@ -139,7 +139,7 @@ def bridge(
     peer: PeersOption = None,
     group: GroupOption = "",
     interface: InterfaceOption = "0.0.0.0",  # noqa: S104 the kernel picks the interface
-    listen: BridgeListenOption = "udp/0.0.0.0:0",
+    listen: BridgeListenOption = "",
     key: KeysOption = None,
     connect: ConnectOption = None,
     zenoh_listen: ZenohListenOption = None,
@@ -239,7 +239,7 @@ def pub(
         bool, typer.Option("--durable", help="Fail unless a durable subscription has stored the samples.")
     ] = False,
     join: JoinOption = None,
-    listen: ListenOption = "0.0.0.0:0",
+    listen: ListenOption = "",
     key: KeyOption = None,
     device: DeviceOption = "",
     address: ConduitAddressOption = DEFAULT_CONDUIT,
@@ -312,7 +312,7 @@ def sub(
         bool, typer.Option("--raw", help="Print only each payload and a line feed, byte for byte unless to a terminal.")
     ] = False,
     join: JoinOption = None,
-    listen: ListenOption = "0.0.0.0:0",
+    listen: ListenOption = "",
     key: KeyOption = None,
     device: DeviceOption = "",
     address: ConduitAddressOption = DEFAULT_CONDUIT,

@@ -38,7 +38,12 @@ def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str], device:
         known = {number: _device_key(key) for number, key in known.items()}
     return as_input_error(
         lambda: ConduitNodeSettings(
-            f"udp/{listen}", group, peers=peers, peer_id=device.encode(), keys=known, wait_for_network=True
+            f"udp/{listen}" if listen else None,
+            group,
+            peers=peers,
+            peer_id=device.encode(),
+            keys=known,
+            wait_for_network=True,
         )
     )
 

@@ -693,6 +693,7 @@ def core_settings(settings: ConduitNodeSettings, peer_id: bytes, *, all_declarat
         max_peers=settings.max_peers,
         extras=Extras(offered, bits, settings.largest_sample),
         all_declarations=all_declarations,
+        contacted_only=bool(settings.peers) and not (settings.listen or settings.group or settings.keys),
     )
     keys, senders = dict(settings.keys), max_senders(settings.max_peers)
     return NodeSettings(

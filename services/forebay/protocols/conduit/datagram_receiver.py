@@ -7,6 +7,7 @@ from math import inf
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, cast
 
+from forebay.protocols.conduit.session.contacted import NOT_CONTACTED, is_contacted
 from forebay.protocols.conduit.session.peer import Peer, PeerState
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_manager import AddressedMessage
@@ -316,6 +317,10 @@ class DatagramReceiver:
         """
         sent: list[AddressedDatagram] = []
         for message in messages:
+            if self._sessions.settings.contacted_only and not is_contacted(self._sessions, message, source):
+                self._sessions.problems.record(ProblemKind.ACCESS_DENIED, source, b"", NOT_CONTACTED)
+                self._wake()
+                break
             if type(message) in SESSION_MESSAGES:
                 sent += self._handle_session(message, source, now)
             elif self._sessions.peers.by_address(source) is None:
