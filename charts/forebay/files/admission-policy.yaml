@@ -70,21 +70,6 @@ validations:
     !(has(variables.spec.takeOverFrom)))
   messageExpression: '"ScheduledBackup/" + string(object.metadata.name) + ": spec.exclusive: is not set, so a copy in a recovery
     drill can add to these backups and delete them; set it to true, or to false to accept every copy of the service"'
-- expression: request.kind.kind != "Store" || "spec.mqtt.anonymousUser" in variables.ignored || !(has(variables.spec.mqtt)
-    && has(variables.spec.mqtt.anonymousUser) && (has(variables.spec.service) && has(variables.spec.service.type) && !(has(variables.spec.service)
-    && has(variables.spec.service.type) && variables.spec.service.type == "ClusterIP" || has(variables.spec.service) && has(variables.spec.service.loadBalancerSourceRanges)
-    && variables.spec.service.loadBalancerSourceRanges.exists(item, true)) && (has(variables.spec.listeners) && has(variables.spec.listeners.mqtt)
-    || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners) && has(variables.spec.listeners.ws)
-    || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) || has(variables.spec.externalService) && !(has(variables.spec.externalService)
-    && has(variables.spec.externalService.type) && variables.spec.externalService.type == "ClusterIP" || has(variables.spec.externalService)
-    && has(variables.spec.externalService.loadBalancerSourceRanges) && variables.spec.externalService.loadBalancerSourceRanges.exists(item,
-    true)) && (has(variables.spec.externalService) && has(variables.spec.externalService.listeners) && variables.spec.externalService.listeners.exists(item,
-    item in ["mqtt", "mqtts", "ws", "wss"]) || !(has(variables.spec.externalService) && has(variables.spec.externalService.listeners)
-    && variables.spec.externalService.listeners.exists(item, true)) && (has(variables.spec.listeners) && has(variables.spec.listeners.mqtts)
-    || has(variables.spec.listeners) && has(variables.spec.listeners.wss)))))
-  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.anonymousUser: is set while MQTT is exposed,
-    so anyone who can reach the Service can log in; remove it, set the Service''s loadBalancerSourceRanges, or add the annotation
-    `forebay.dev/ignore-warnings: spec.mqtt.anonymousUser`"'
 - expression: request.kind.kind != "Outfeed" || "spec.serverNames" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
     && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && has(variables.spec.serverNames)
     && variables.spec.serverNames.exists(item, true))

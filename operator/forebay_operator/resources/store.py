@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from forebay.api.pods.container import merged_secrets_volume
 from forebay.api.v1alpha1 import Store
-from forebay.api.v1alpha1.store import ManagementListener, UserListener
+from forebay.api.v1alpha1.store import ENCRYPTED_LISTENERS, ManagementListener, UserListener
 from forebay.runtime.config.parts import MOUNT_SUFFIX
 from forebay_operator.body import Body
 from forebay_operator.kube import Kind
@@ -25,7 +25,6 @@ from forebay_operator.resources.service import (
 )
 from forebay_operator.settings import Settings
 
-ENCRYPTED = ("grpc", "grpcs", "amqps", "mqtts", "wss")
 PARTS_VOLUME = "config" + MOUNT_SUFFIX
 
 
@@ -36,7 +35,7 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
     """
     listeners = [grpc_listener(store), *user_listeners(store), health_listener(store)]
     external = store.spec.external_service
-    exposed = [item for item in listeners if external and item.name in (external.listeners or ENCRYPTED)]
+    exposed = [item for item in listeners if external and item.name in (external.listeners or ENCRYPTED_LISTENERS)]
     listeners = [_on_external_service(store, item) if item in exposed else item for item in listeners]
     memory = store.spec.memory.limit
     # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
@@ -104,4 +103,4 @@ def _on_external_service(store: Store, listener: Listener) -> Listener:
 def _application(name: str, listener: UserListener) -> str:
     if isinstance(listener, ManagementListener):
         return "https" if listener.tls else "http"
-    return PASS_THROUGH if name in ENCRYPTED else OPAQUE
+    return PASS_THROUGH if name in ENCRYPTED_LISTENERS else OPAQUE

@@ -87,21 +87,6 @@ def _is_public(service: str) -> Condition:
     return Not(Equals(f"{service}.type", "ClusterIP"), Lists(f"{service}.loadBalancerSourceRanges"))
 
 
-def _anonymous_mqtt() -> WarningRule:
-    field = "mqtt.anonymousUser"
-    listed = "externalService.listeners"
-    by_service = AllOf(Has("service.type"), _is_public("service"), _any_listener(MQTT_LISTENERS))
-    has_mqtt = AnyOf(Lists(listed, MQTT_LISTENERS), AllOf(Not(Lists(listed)), _any_listener(("mqtts", "wss"))))
-    by_external_service = AllOf(Has("externalService"), _is_public("externalService"), has_mqtt)
-    return WarningRule(
-        "Store",
-        field,
-        AllOf(Has(field), AnyOf(by_service, by_external_service)),
-        "is set while MQTT is exposed, so anyone who can reach the Service can log in",
-        f"remove it, set the Service's loadBalancerSourceRanges, or {how_to_ignore(field)}",
-    )
-
-
 def _custom_certificate(kind: str) -> Iterator[WarningRule]:
     replaces_own = AllOf(Has("tls"), Not(Equals("tls.trustClients", False)))
     yield WarningRule(
@@ -154,8 +139,5 @@ DEFAULTS = (
 )
 """The rules that warn about settings, mostly defaults, that can lose data or stop the flow of messages."""
 
-EXPOSURES = (
-    _anonymous_mqtt(),
-    *(rule for kind in SERVICE_KINDS for rule in _custom_certificate(kind)),
-)
+EXPOSURES = (*(rule for kind in SERVICE_KINDS for rule in _custom_certificate(kind)),)
 """The rules that warn about exposing a service to untrusted clients, and about custom server certificates."""

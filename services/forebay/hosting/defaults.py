@@ -6,6 +6,7 @@ from functools import partial
 from typing import NamedTuple
 
 from forebay.api import Manifests, Violation
+from forebay.api.anonymous_listeners import anonymous_listeners
 from forebay.api.conditions import AllOf, Unchosen
 from forebay.api.device_keys import read_device_keys
 from forebay.api.inheritance import apply_defaults
@@ -18,6 +19,7 @@ from forebay.api.v1alpha1 import (
     Resource,
     SecretReference,
     Spill,
+    Store,
     TargetKind,
 )
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, WarningRule, warnings_of
@@ -50,7 +52,8 @@ def cluster_risks(manifests: Manifests) -> list[Risk]:
     """Return the warnings for a cluster: those about risky defaults, open access and small volumes."""
     exposed = [Risk(item, violation) for item in manifests.resources for violation in warnings_of(item, EXPOSURES)]
     small = [Risk(spill, found) for spill in manifests.of(Spill) for found in warnings_of(spill, _small_volume(spill))]
-    return [*exposed, *small, *_access_risks(manifests), *unchosen_defaults(manifests)]
+    unused = [Risk(store, found) for store in manifests.of(Store) for found in warnings_of(store, _no_anonymous(store))]
+    return [*exposed, *small, *unused, *_access_risks(manifests), *unchosen_defaults(manifests)]
 
 
 def _access_risks(manifests: Manifests) -> Iterator[Risk]:
@@ -97,6 +100,17 @@ class _Checker:
 
     def _secret(self, namespace: str, reference: SecretReference) -> str | None:
         return self._secrets.get(f"{namespace}/{reference.name}", {}).get(reference.key)
+
+
+def _no_anonymous(store: Store) -> Iterator[WarningRule]:
+    """Warn if `anonymousUser` applies nowhere, either in a cluster or on a host."""
+    spec = store.spec
+    if not (spec.mqtt.anonymous_user and spec.listeners.serve_mqtt) or spec.mqtt.anonymous_listeners is not None:
+        return
+    if not (anonymous_listeners(spec, in_cluster=True) and anonymous_listeners(spec, in_cluster=False)):
+        problem = "is not set and every MQTT listener is exposed, so clients without credentials are refused"
+        remedy = "list the listeners on which anyone may log in, or remove spec.mqtt.anonymousUser"
+        yield WarningRule("Store", "mqtt.anonymousListeners", AllOf(), problem, remedy)
 
 
 def _small_volume(spill: Spill) -> Iterator[WarningRule]:

@@ -50,11 +50,6 @@ def mqtt_store(name="main", **spec):
     return manifest("Store", name, listeners={"mqtt": {}}, **spec)
 
 
-def anonymous(**spec):
-    mqtt = {"anonymousUser": "guest", "backlogOverflow": "TrimOffline"}
-    return manifest("Store", listeners={"mqtt": {}}, mqtt=mqtt, **spec)
-
-
 def risks(values):
     parsed = [read_object(value) for value in values]
     assert [each.violations for each in parsed if each.violations] == []
@@ -62,7 +57,6 @@ def risks(values):
 
 
 LIMITED = {"backlog": {"maxArticleBytes": "1GB"}}
-RANGES = {"loadBalancerSourceRanges": ["192.0.2.0/24"]}
 COMPANY = {"secretRef": MAIN}
 SERVICES = [*map(manifest, ("Store", "Router", "Announcer", "ConduitNode")), *outfeed(), shovel("jobs", queue="done")]
 REPLACED = {"tls": COMPANY, "serverNames": ["mq.example.com"]}
@@ -90,10 +84,5 @@ CASES = [
     ([manifest("Store", mirrors=1)], ["minInSyncReplicas"]),
     ([manifest("Store", listeners={"ws": {}})], ["mqtt.backlogOverflow"]),
     ([manifest("ConduitNode"), manifest("Announcer")], []),
-    ([anonymous()], []),
-    ([anonymous(service={"type": "LoadBalancer"})], ["mqtt.anonymousUser"]),
-    ([anonymous(service={"type": "LoadBalancer", **RANGES})], []),
-    ([anonymous(externalService={})], []),
-    ([anonymous(externalService={"listeners": ["mqtt"]})], ["mqtt.anonymousUser"]),
 ]
 """Manifests, and the fields that they are warned about."""

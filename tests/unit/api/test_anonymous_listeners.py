@@ -2,8 +2,10 @@
 
 import pytest
 
+from forebay.api import Manifests
 from forebay.api.anonymous_listeners import anonymous_listeners
 from forebay.api.v1alpha1 import API_VERSION, Store
+from forebay.hosting.defaults import cluster_risks
 
 BOTH = ("mqtt", "mqtts")
 
@@ -34,3 +36,7 @@ def test_exposed_listener_is_anonymous_only_if_it_is_listed(given, in_cluster, o
     resource = store(**given)
     assert anonymous_listeners(resource.spec, in_cluster=True) == in_cluster
     assert anonymous_listeners(resource.spec, in_cluster=False) == on_host
+    warned = "spec.mqtt.anonymousListeners" in [
+        risk.violation.field for risk in cluster_risks(Manifests((resource,), {}))
+    ]
+    assert warned is not bool("listed" in given or (in_cluster and on_host))

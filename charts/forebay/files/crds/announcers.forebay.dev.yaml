@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:31e536f19cf501667fb8c6da971d2e8f3a717329fa816d14f63ea7e39c32a933
+    forebay.dev/checksum: sha256:a03b46484da90a8b9103f00e08e797ae3f885db2fcc2f91e309b00b69f7ad745
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1340,7 +1340,7 @@ spec:
                 type: object
                 properties:
                   http:
-                    description: HTTP tracker listener. Serves `/announce`, `/scrape` and the `/stats` page.
+                    description: HTTP tracker listener. Serves `/announce`, `/scrape`, and the totals of the `/stats` page.
                     type: object
                     properties:
                       enabled:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d8175c9ce71c8e2b1f89a80810de307574bff67cc7c1649563694f0c6af92fcc
+    forebay.dev/checksum: sha256:3fc0045f53cebf08c887de508dd1caeb31e8532dccd936a9b083970b821d57ac
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1374,9 +1374,10 @@ spec:
                         maximum: 65535
                         default: 1119
                       allow:
-                        description: Addresses and networks that may connect. If omitted, all may. In Kubernetes, the NetworkPolicy
-                          admits these networks too. With neither `allow` nor `users`, the NetworkPolicy admits only Forebay's
-                          pods in the namespace.
+                        description: Addresses and networks that may connect. In Kubernetes, the NetworkPolicy admits these
+                          networks too. With only `users`, all addresses may connect. With neither, only loopback may. In
+                          Kubernetes, such a listener instead requires a generated password, which the Peerfeeds that name
+                          this Outfeed in `target` send.
                         type: array
                         items:
                           type: string
@@ -1390,7 +1391,8 @@ spec:
                         minItems: 1
                         x-kubernetes-list-type: atomic
                       users:
-                        description: Accounts for feeders, which log in with AUTHINFO. If omitted, no login is required.
+                        description: Accounts for feeders, which log in with AUTHINFO. If only `allow` is set, no login is
+                          required.
                         type: array
                         items:
                           type: object
@@ -2696,7 +2698,7 @@ spec:
                 in ["NodePort", "LoadBalancer"]) || has(self.listeners) && has(self.listeners.nntp) && has(self.listeners.nntp.allow)
                 || has(self.listeners) && has(self.listeners.nntp) && has(self.listeners.nntp.users)'
               message: cannot be NodePort or LoadBalancer while listeners.nntp is set without listeners.nntp.allow or listeners.nntp.users,
-                because anyone could send articles; add one of these
+                because no feeder outside the cluster could log in; add one of these
               reason: FieldValueForbidden
               fieldPath: .service.type
             - rule: self.spillRef == oldSelf.spillRef

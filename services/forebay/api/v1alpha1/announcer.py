@@ -90,7 +90,7 @@ class AnnouncerListeners(Model):
     )
 
     http: TrackerListener = TrackerListener()
-    """HTTP tracker listener. Serves `/announce`, `/scrape` and the `/stats` page."""
+    """HTTP tracker listener. Serves `/announce`, `/scrape`, and the totals of the `/stats` page."""
     udp: TrackerListener = TrackerListener()
     """UDP tracker listener."""
     grpc: AnnouncerGrpcListener = AnnouncerGrpcListener()
