@@ -462,6 +462,9 @@ class MqttConnection(ClientProtocol):
 
         See `ClientProtocol`.
         """
+        if handshake.has_lost_anonymous_access(self._link, self._context.settings):
+            problem = "spec.mqtt no longer admits this client without credentials: log in as a StoreUser"
+            self.fail(MqttError(Reason.NOT_AUTHORIZED, problem, "USER_CHANGED"))
         if self._congested:
             self._gate.resume()
             if self._congested and not self._gate.congested:

@@ -47,6 +47,7 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
         user = await client.login(name, connect.password or b"")
     elif settings.anonymous_user and is_listed:
         user = await client.login_anonymously(settings.anonymous_user)
+        link.anonymous_user = settings.anonymous_user
     else:
         listing = f"list {client.listener} in spec.mqtt.anonymousListeners"
         remedy = listing if settings.anonymous_user else "set spec.mqtt.anonymousUser"
@@ -57,6 +58,15 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
         client_id = client.client_id = _name_as_client_id(connect.username, user, has_certificate=by_certificate)
     link.access = Session(broker, user.for_client(client_id))
     return ClientKey(host or default_host(broker.mqtt_state, user), user.name, user.device, client_id)
+
+
+def has_lost_anonymous_access(link: Link, settings: MqttSettings) -> bool:
+    """Return whether a client has logged in without credentials, and the settings no longer allow that login."""
+    if not link.anonymous_user:
+        return False
+    return link.anonymous_user != settings.anonymous_user or link.client.listener not in (
+        settings.anonymous_listeners or ()
+    )
 
 
 def _name_as_client_id(stated: str, user: "Principal", *, has_certificate: bool) -> str:

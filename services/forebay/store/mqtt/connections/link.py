@@ -32,6 +32,7 @@ class Link:
 
     __slots__ = (
         "access",
+        "anonymous_user",
         "client",
         "closed",
         "codec",
@@ -52,6 +53,8 @@ class Link:
         self.access: Session
         self.session: ClientSession
         self.output: Output
+        self.anonymous_user = ""
+        """The user as which the client is logged in without credentials, if it is."""
         self.closed = False
         self.unread_replies = 0
 
