@@ -116,6 +116,7 @@ class FakeWindow:
         self.has_subscribers = True
         self.has_one_subscriber = True
         self.forfeited = range(0)
+        self.voided = set()
         self.endings = 0
         self.waiters = Waiters()
 
@@ -127,6 +128,9 @@ class FakeWindow:
 
     def receipt(self, position=None):
         return Receipt(self, len(self.sent))
+
+    def void_positions(self, count):
+        self.voided.update(range(len(self.sent), len(self.sent) + count))
 
     def ended(self):
         self.endings += 1

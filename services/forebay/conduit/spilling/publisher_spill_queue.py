@@ -89,6 +89,10 @@ class PublisherHandle:
         """
         self._publisher.require_storage(position, count)
 
+    def void_positions(self, count: int) -> None:
+        """Make `deliver` repeat the next `count` samples, because others take their promised positions."""
+        self._publisher.void_positions(count)
+
     def taken_from(self, position: int) -> int:
         """Return how many consecutive samples have been delivered to a subscriber, starting at `position`.
 
@@ -440,6 +444,8 @@ class PublisherSpillQueue:
     def _rewind(self) -> None:
         """Requeue the batches that were sent to a single subscriber and lost when its session ended."""
         again = [batch for batch in self._sent if batch.repeatable and batch.receipt.lost]
+        if again:
+            self.handle.void_positions(self.waiting)
         for batch in reversed(again):
             self._sent.remove(batch)
             self._read.extendleft(reversed(batch.entries))

@@ -445,8 +445,7 @@ class PublisherManager:
         if fan_out:
             return self._publish(publisher, fan_out, samples, now)
         if samples and publisher.aside:
-            # These samples shift the positions that the spilled ones were promised, so `deliver` must repeat those.
-            publisher.unmatched.add(publisher.position, publisher.position + len(samples) + publisher.aside)
+            publisher.void_positions(len(samples) + publisher.aside)
         self._accepted(publisher, samples, None)
         write = Write.completed(samples)
         write.unmatched = 0 if targets.matched else len(samples)

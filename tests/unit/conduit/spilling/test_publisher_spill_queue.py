@@ -236,3 +236,5 @@ async def test_unacknowledged_entries_are_resent_only_for_a_sole_subscriber(
     window.has_subscribers = True
     await transfer_with_capacity(spill_queue, window, 10)
     assert list(map(int, window.sent)) == expected
+    # `deliver` would otherwise judge a sample by the outcome of the one that has taken its promised position.
+    assert window.voided == {position for position in range(6) if int(window.sent[position]) != position}

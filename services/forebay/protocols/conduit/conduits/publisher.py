@@ -171,6 +171,15 @@ class Publisher:
         if count:
             self.durable.add(position, position + count)
 
+    def void_positions(self, count: int) -> None:
+        """Count the next `count` samples as not delivered, so that `deliver` repeats the calls that wait for them.
+
+        Spilled samples are promised their positions in advance. Call this when other samples go ahead of them, or a
+        call would be judged by the outcome of those.
+        """
+        if count:
+            self.unmatched.add(self.position, self.position + count)
+
     def taken_from(self, position: int) -> int:
         """Return how many consecutive samples, starting at the index `position`, were delivered.
 
