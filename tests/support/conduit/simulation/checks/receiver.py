@@ -26,6 +26,7 @@ class ReceiverChecks(Checks):
         super().__init__(facts)
         self._arrivals = defaultdict(Counter)
         self._last_positions = defaultdict(dict)
+        self._offered_since = {}
         self._served = None
         """The local publisher whose samples are being delivered."""
 
@@ -72,14 +73,16 @@ class ReceiverChecks(Checks):
     @watches(receive_manager, "take_or_discard")
     @watches(loopback, "take_or_discard")
     def _offer(self, delivery, subscriptions, *_):
-        accepted, discarded = yield
-        if not (accepted or discarded):
-            return
         queues = [_queue_of(subscription.handler) for subscription in subscriptions]
+        offered_since = {queue: self._offered_since.setdefault(queue, self.facts.now) for queue in queues}
+        accepted, discarded = yield
         lasting = [queue for queue in queues if not getattr(queue, "overrun", False)]
         times = self.facts.taken[PROCESS.get()]
         for sample in delivery.payloads[:accepted]:
-            if not times[sample] or any(queue not in times[sample] for queue in lasting):
+            takers = times[sample]
+            # A new subscription may begin after a sample that others have taken before.
+            first = min(takers.values(), default=None)
+            if not takers or any(queue not in takers and offered_since[queue] <= first for queue in lasting):
                 self.report("counted, but not taken", f"sample {int(sample)} on {PROCESS.get().machine.name}")
         if discarded and lasting:
             self.report("discarded in spite of a subscription", PROCESS.get().machine.name)

@@ -31,6 +31,8 @@ class SenderChecks(Checks):
         """The copies for which each peer has no fate yet, as an ordered set."""
         self._counted_discards = set()
         self._tallies = {}
+        self._strays = defaultdict(dict)
+        """By process and index, the blocked copies of earlier peers. The node may count them for a later one too."""
 
     @watches(TransmitManager, "join")
     def _join(self, manager, peer):
@@ -167,6 +169,8 @@ class SenderChecks(Checks):
         yield
         counted = {entry for entry in self._counted_discards if entry[1] == peer.index}
         reported = {(self._tallies[copy], peer.index, copy.position) for copy in discarded}
+        strays = self._strays[PROCESS.get(), peer.index] if counted else ()
+        counted -= {(self._tallies.get(copy), peer.index, copy.position) for copy in strays}
         if wrong := counted ^ reported:
             self.report("wrong discards", f"position {min(entry[2] for entry in wrong)} from {peer.address[0]}")
         for copy in discarded:
@@ -183,10 +187,13 @@ class SenderChecks(Checks):
         for copy in copies:
             copy.fates[peer] = Fate.LOST
         before = {copy.publisher: copy.publisher.lost for copy in copies}
+        strays = self._strays[PROCESS.get(), peer.index]
+        at_most = Counter(copy.publisher for copy in (*copies, *strays))
+        strays.update(dict.fromkeys(copy for copy in copies if copy.blocked))
         yield
         # The caller of a write that has expired gets an error instead.
         at_least = Counter(copy.publisher for copy in copies if not copy.has_expired)
-        for publisher, at_most in Counter(copy.publisher for copy in copies).items():
-            reported = publisher.lost - before[publisher]
-            if not at_least[publisher] <= reported <= at_most:
+        for publisher, lost in before.items():
+            reported = publisher.lost - lost
+            if not at_least[publisher] <= reported <= at_most[publisher]:
                 self.report("wrong losses", f"{reported} instead of {at_least[publisher]} for {peer.address[0]}")
