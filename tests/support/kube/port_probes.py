@@ -135,7 +135,7 @@ async def datagram_announce(target: Target) -> bool:
 
 
 async def router_socket(target: Target) -> bool:
-    """The router finds fault with an empty request only if it has admitted the caller."""
+    """The router finds fault with an empty request only if it has admitted the caller, and otherwise hangs up."""
     connect = asyncio.get_running_loop().create_connection
     _, stream = await connect(SocketCall, target.host, target.port, ssl=target.tls())
     await stream.write(AttachRequest())
@@ -143,7 +143,7 @@ async def router_socket(target: Target) -> bool:
         await stream.read()
     stream.cancel()
     code = error.value.code().name
-    assert code in (("INVALID_ARGUMENT", "PERMISSION_DENIED") if target.certificate else ("UNAVAILABLE",))
+    assert code in ("INVALID_ARGUMENT", "UNAVAILABLE")
     return code == "INVALID_ARGUMENT"
 
 
