@@ -152,8 +152,12 @@ class ClusterNamespace:
     def feeding(self, name: str, pod: str, articles: int = 0) -> Iterator[Feeding]:
         """Offer articles to an Outfeed through its Service, from a process in another pod.
 
-        Without a number of articles, it continues until `finish`.
+        That is the pod of a service, whose certificate the Outfeed is told to admit. Without a number of articles, the
+        process continues until `finish`.
         """
+        feeder = {"principal": f"{pod.rpartition('-')[0]}.{self.namespace}.svc", "methods": ["role/sender"]}
+        self.edit("outfeed", name, access=[{"principal": "@forebay"}, feeder])
+        until(lambda: condition(self.get("outfeed", name), "Ready").get("status") == "True")
         executable = program("kubectl")
         assert executable
         # The Outfeed must use the default port.

@@ -54,14 +54,13 @@ def near(
         CertificateAuthority("links of both"),
     )
     key = {"secretRef": {"name": "links", "key": "key"}}
-    common = {"clients": ["bot"], "listeners": {"udp": {"keyFrom": key}}}
+    links = [{"principal": f"{router}-router.{name}.svc", "methods": ["Link"]} for router, name in NAMES.items()]
+    access = [{"principal": "@forebay"}, {"principal": "@clients"}, *links]
+    common = {"clients": ["bot"], "access": access, "listeners": {"udp": {"keyFrom": key}}}
     for namespace, router, domain, replicas in ((near, CHAT, "near", 3), (far, FAR, "distant", 1)):
         namespace.apply(certificate(authority, router), secret("links", key=LINK_KEY))
-        namespace.apply(
-            router_manifest(
-                router, domain=domain, replicas=replicas, tls={"secretRef": {"name": f"{router}-own"}}, **common
-            )
-        )
+        tls = {"secretRef": {"name": f"{router}-own"}, "trustClients": True}
+        namespace.apply(router_manifest(router, domain=domain, replicas=replicas, tls=tls, **common))
     near.apply(routerlink(FAR, "distant", service_of(FAR, FAR_NAMESPACE), router=CHAT))
     near.until_ready()
     until(lambda: condition(near.get("routerlink", FAR), "LinkDown").get("reason") == "Up")
