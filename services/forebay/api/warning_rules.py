@@ -78,15 +78,6 @@ def _any_listener(names: Iterable[str]) -> Condition:
     return AnyOf(*(Has(f"listeners.{name}") for name in names))
 
 
-def _is_public(service: str) -> Condition:
-    """Return a `Condition` that is true if a Kubernetes Service is open to every external address.
-
-    `service` is the spec field with the Service's settings. An unset type counts as exposed, which is the default of
-    `externalService`. Only a load balancer can restrict the source addresses.
-    """
-    return Not(Equals(f"{service}.type", "ClusterIP"), Lists(f"{service}.loadBalancerSourceRanges"))
-
-
 def _custom_certificate(kind: str) -> Iterator[WarningRule]:
     replaces_own = AllOf(Has("tls"), Not(Equals("tls.trustClients", False)))
     yield WarningRule(
@@ -139,5 +130,5 @@ DEFAULTS = (
 )
 """The rules that warn about settings, mostly defaults, that can lose data or stop the flow of messages."""
 
-EXPOSURES = (*(rule for kind in SERVICE_KINDS for rule in _custom_certificate(kind)),)
-"""The rules that warn about exposing a service to untrusted clients, and about custom server certificates."""
+EXPOSURES = tuple(rule for kind in SERVICE_KINDS for rule in _custom_certificate(kind))
+"""The rules that warn about custom server certificates."""
