@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a03b46484da90a8b9103f00e08e797ae3f885db2fcc2f91e309b00b69f7ad745
+    forebay.dev/checksum: sha256:00ac6cbf4dcc70d0733693603ef205eca6117fb6f70d865085648e4f8a3d7398
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1509,8 +1509,8 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .type
               tls:
-                description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
-                  the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
+                description: 'Custom certificate for the gRPC server. Clients of its CA are trusted only with `trustClients:
+                  true`. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.'
                 type: object
                 properties:
                   secretRef:

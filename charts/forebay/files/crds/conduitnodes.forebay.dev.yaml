@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:67f99701eee70934b56f2653e19654140e1f28be889efaad240481131f3b829d
+    forebay.dev/checksum: sha256:a8b010ddb424c3a3df585c1ed8d72c565d924223c0e12e35d90e4b8da0dbabc7
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2696,8 +2696,8 @@ spec:
                   message: expected 128MiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
                 default: 1GiB
               tls:
-                description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
-                  the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
+                description: 'Custom certificate for the gRPC server. Clients of its CA are trusted only with `trustClients:
+                  true`. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.'
                 type: object
                 properties:
                   secretRef:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:3fc0045f53cebf08c887de508dd1caeb31e8532dccd936a9b083970b821d57ac
+    forebay.dev/checksum: sha256:161df61a6162dfea31c9d2465d5c8a4cbd5fad2000e4814069d2207d2bdeec66
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1574,8 +1574,8 @@ spec:
                   health:
                     port: 9119
               tls:
-                description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
-                  the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
+                description: 'Custom certificate for the gRPC server. Clients of its CA are trusted only with `trustClients:
+                  true`. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.'
                 type: object
                 properties:
                   secretRef:

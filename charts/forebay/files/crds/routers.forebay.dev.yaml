@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:dbfa181aac097fa14c420eba3c7d4fbdae9eb0b9f04bc12f46b18e6058ef2fbf
+    forebay.dev/checksum: sha256:82acf03b560f536a2f5bcfa0315afaeaa239855b667fcf3eff856c7e2f71435b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1548,9 +1548,9 @@ spec:
                   reason: FieldValueForbidden
                   fieldPath: .type
               tls:
-                description: Custom certificate for the gRPC server and outgoing links. Clients of its CA are trusted in addition
-                  to those of the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls`
-                  instead.
+                description: 'Custom certificate for the gRPC server and outgoing links. Links use it, and clients of its
+                  CA are trusted, only with `trustClients: true`. If omitted, the operator issues a certificate. Outside Kubernetes,
+                  use `--tls` instead.'
                 type: object
                 properties:
                   secretRef:

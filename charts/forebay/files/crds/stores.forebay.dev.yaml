@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:395468bff205e82e6a1a7b2381fb190798af77132be37977f846d73b756e9ccf
+    forebay.dev/checksum: sha256:e5e05ad328776e4dbcbd7d3d6d170012143876b0d0123bafd0599be1c9d34660
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2182,8 +2182,8 @@ spec:
                   dropRefusedMessages: false
                   publishPresence: false
               tls:
-                description: Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of
-                  the operator's CA. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.
+                description: 'Custom certificate for the gRPC server. Clients of its CA are trusted only with `trustClients:
+                  true`. If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead.'
                 type: object
                 properties:
                   secretRef:

@@ -297,7 +297,7 @@ class AnnouncerSpec(ServiceSpec):
     If omitted, the Service is reachable only in the cluster.
     """
     tls: ServerTls | None = None
-    """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
+    """Custom certificate for the gRPC server. Clients of its CA are trusted only with `trustClients: true`.
     If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     spill_ref: Reference | None = None
     """Spill (Redis server) that keeps the announces that are yet to be forwarded across restarts.

@@ -431,7 +431,7 @@ class ConduitNodeSpec(ServiceSpec):
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
     """Memory limit of the container in Kubernetes."""
     tls: ServerTls | None = None
-    """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
+    """Custom certificate for the gRPC server. Clients of its CA are trusted only with `trustClients: true`.
     If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     access: Access = ()
     """Authorization rules for gRPC calls over TLS.

@@ -181,7 +181,7 @@ class OutfeedSpec(ServiceSpec):
     listeners: OutfeedListeners = OutfeedListeners()
     """Network listeners."""
     tls: ServerTls | None = None
-    """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
+    """Custom certificate for the gRPC server. Clients of its CA are trusted only with `trustClients: true`.
     If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     storage: OutfeedStorage = OutfeedStorage()
     """Disk storage settings."""

@@ -228,7 +228,7 @@ class RouterSpec(ServiceSpec):
     tls: ServerTls | None = None
     """Custom certificate for the gRPC server and outgoing links.
 
-    Clients of its CA are trusted in addition to those of the operator's CA. If omitted, the operator issues a
+    Links use it, and clients of its CA are trusted, only with `trustClients: true`. If omitted, the operator issues a
     certificate. Outside Kubernetes, use `--tls` instead.
     """
     heartbeat: Heartbeat = Heartbeat()
