@@ -2,6 +2,7 @@
 
 import asyncio
 
+import pika
 import pytest
 import pytest_asyncio
 from cryptography.x509 import DNSName
@@ -15,6 +16,7 @@ from support.common.certificate_authority import CertificateAuthority, mount
 from support.common.eventually import eventually
 from support.kube.client import KubeError
 from support.kube.operator_namespace import NAMESPACE_PLACEHOLDER, resource, router_manifest, secret, store_manifest
+from support.kube.port_probes import Target
 from support.kube.service_calls import answer
 
 pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
@@ -93,6 +95,33 @@ async def test_deleting_the_secret_of_a_user_revokes_its_certificate(platform):
     await platform.edit("Store", "shop", clients=["nudge"])  # Spares the wait for the periodic check.
     await until_reply(await files(), "OK")
     await until_reply(old, "UNAVAILABLE this certificate of the StoreUser app was revoked")
+
+
+async def test_revoked_client_cannot_log_in_over_amqp_as_the_user_that_names_it(platform):
+    name = f"oven.{platform.namespace}.client.forebay"
+    await platform.edit("Router", "chat", clients=["oven"])
+    await platform.apply(store_manifest("plant", listeners={"amqps": {}}))
+    await platform.apply(
+        resource("StoreUser", "oven", storeRef={"name": "plant"}, certificateName=name, permissions=[{}])
+    )
+    await platform.until_ready()
+    files = await platform.secret("chat-router-client-oven")
+    pod = await platform.client.get("Pod", platform.namespace, "plant-store-0")
+    context = Target("", 0, "", files["ca.crt"], mount(platform.directory / "oven", files)).tls()
+    options = {"ssl_options": pika.SSLOptions(context), "credentials": pika.credentials.ExternalCredentials()}
+
+    def is_refused():
+        try:
+            pika.BlockingConnection(pika.ConnectionParameters(pod["status"]["podIP"], 5671, **options)).close()
+        except pika.exceptions.AMQPConnectionError:
+            return True
+        return False
+
+    assert not await asyncio.to_thread(is_refused)
+    await platform.edit("Router", "chat", clients=[])
+    await eventually(lambda: asyncio.to_thread(is_refused), within=120, every=0.5)
+    for kind, each in (("StoreUser", "oven"), ("Store", "plant")):
+        await platform.client.delete(kind, platform.namespace, each)
 
 
 async def test_server_name_is_served_without_a_restart(platform):

@@ -5,14 +5,15 @@ The Secrets are the only record, so restoring them restores their certificates, 
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
-from forebay.api.access.principals import KUBECTL
+from forebay.api.access.principals import KUBECTL, client_of
 from forebay.api.access.series import Series
 from forebay.runtime.security.certificates import CHAIN
 from forebay_operator.body import Body, identity_of
 from forebay_operator.certificates import series_of
 from forebay_operator.kube import KubeClient
+from forebay_operator.kube.kinds import STORE_USER
 from forebay_operator.queue import Key
 from forebay_operator.reconcile.secret_store import SecretStore, secret_bytes
 from forebay_operator.reconcile.secrets.listed_clients import list_services, stated_clients
@@ -36,12 +37,15 @@ class SeriesIndex:
         self._namespaces: dict[str, dict[Key, Held]] = {}
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
-    async def valid(self, service: Body) -> dict[str, list[Series]]:
-        """Return the valid series of each client of a service, by client name."""
-        services = await self._services(service["metadata"]["namespace"])
+    async def valid(self, service: Body, children: Iterable[Body]) -> dict[str, list[Series]]:
+        """Return the valid series of each client that a service lists or one of its StoreUsers names, by client."""
+        namespace = service["metadata"]["namespace"]
+        services = await self._services(namespace)
+        users = (child for child in children if child["kind"] == STORE_USER.kind)
+        named = {client_of(str(user["spec"].get("certificateName", "")), namespace) for user in users} - {""}
         return {
             client: sorted({series for held in services.values() if (series := held.get(client))})
-            for client in {KUBECTL, *stated_clients(service)}
+            for client in {KUBECTL, *stated_clients(service), *named}
         }
 
     async def record(self, key: Key, secrets: Mapping[str, Body | None]) -> None:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import structlog
 
+from forebay.api.access.series import ClientSeries
 from forebay.api.v1alpha1 import Store, WsListener
 from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.protocols.referrals import NO_PRIMARY
@@ -60,6 +61,7 @@ class Listeners:
 
     def __init__(self, connections: Connections, relay: Relay | None) -> None:
         self.grpc = GrpcSettings()
+        self.client_series: Callable[[], ClientSeries] = dict
         self.protocols: Mapping[str, Callable[[Client], ClientProtocol]] = {}
         """The factory for each listener's protocol handler, by listener name. WebSocket listeners use that of `mqtt`.
 
@@ -106,7 +108,7 @@ class Listeners:
 
         If loading fails, the listener keeps its previous certificate.
         """
-        tls = self._tls.setdefault(name, ListenerTls(f"spec.listeners.{name}.tls"))
+        tls = self._tls.setdefault(name, ListenerTls(f"spec.listeners.{name}.tls", self.client_series))
         tls.requires_certificate = getattr(spec, "require_client_certificate", False)
         if name in MQTT_LISTENERS:
             tls.fleets = frozenset(self._connections.authenticator.users.by_authority)

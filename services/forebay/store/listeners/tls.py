@@ -2,10 +2,12 @@
 
 import asyncio
 import ssl
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from forebay.api.access.series import ClientSeries
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import CertificateError, FieldError
 from forebay.runtime.grpc.socket_context import certificate_chain
@@ -20,11 +22,14 @@ if TYPE_CHECKING:
 class ListenerTls:
     """The TLS context of one listener, built from the newest valid certificate."""
 
-    def __init__(self, path: str) -> None:
-        """Start without a certificate. `path` is the field path of the listener's `tls`, for error messages."""
+    def __init__(self, path: str, series: Callable[[], ClientSeries] = dict) -> None:
+        """Start without a certificate. `path` is the field path of the listener's `tls`, for error messages.
+
+        `series` returns which certificates of the operator are valid for the Store's clients.
+        """
         self.context: ssl.SSLContext | None = None
         self.expires: datetime | None = None
-        self.checker = CertificateChecker(None)
+        self.checker = CertificateChecker(None, series)
         self.authorities: frozenset[bytes] = frozenset()
         """The CA certificates, in DER, that are configured for this listener to verify client certificates."""
         self.fleets: frozenset[bytes] = frozenset()

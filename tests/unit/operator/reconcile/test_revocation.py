@@ -145,3 +145,14 @@ async def test_restarted_operator_keeps_the_certificate_of_a_user_whose_secret_i
     env.restart()
     await env.reconciler.reconcile(SHOP, Depth.RECONCILE)
     assert accepts(env, chain(env, USER))
+
+
+async def test_certificate_of_another_services_client_is_revoked_where_a_user_names_it(env):
+    user = resource("StoreUser", "till", storeRef={"name": "shop"}, certificateName="till.news.client.forebay")
+    await applied(env, store(clients=[]), user)
+    old = chain(env, ELSEWHERE)
+    assert accepts(env, old)
+    env.delete(SECRET, ELSEWHERE)
+    await env.verify()
+    await env.verify()
+    assert (accepts(env, old), accepts(env, chain(env, ELSEWHERE))) == (False, True)
