@@ -1,10 +1,12 @@
 """What a web page may borrow from its browser: a connection, the loopback address and the client certificate."""
 
+from functools import partial
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
 
+from forebay.store.listeners.connections import Connection
 from forebay.store.listeners.websocket import WebSocket
 from support.store.broker import FakeTransport
 
@@ -16,6 +18,7 @@ def upgrade(origin, origins):
     """Return a WebSocket, its client, and what that is trusted with."""
     client = SimpleNamespace(listener="wss", is_local=True, has_certificate=True, refused=lambda *_: None, ended=[])
     client.end = client.ended.append
+    client.distrust_address = partial(Connection.distrust_address, client)
     transport = FakeTransport(WebSocket(client, Mock(["connection_made", "tick"]), origins))
     lines = [
         "GET / HTTP/1.1",

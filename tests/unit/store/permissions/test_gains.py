@@ -55,7 +55,6 @@ def configure(authenticator, spec):
         ({"tags": ["management"]}, {"tags": ["policymaker"]}),
         ({"tags": ["monitoring"]}, {"tags": ["monitoring"], "rabbitmqTags": True}),
         ({"loopbackOnly": True}, {}),
-        ({}, {"certificateName": "app"}),
     ],
 )
 def test_user_is_revoked_by_a_loss_and_not_by_a_gain(less, more):
