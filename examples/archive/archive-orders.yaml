@@ -12,7 +12,6 @@ spec:
     name: main
   archive:
     queues: [orders]
-    format: delta
     interval: 30s
   output: s3://lake/orders
   objectStorage:

@@ -172,7 +172,7 @@ async def ship_orders() -> None:
 
 
 def archive_orders(spark: SparkSession, lake: Path) -> None:
-    table = ("--format", "delta", "--schema", SCHEMA, "--event-time", "placed_at")
+    table = ("--schema", SCHEMA, "--event-time", "placed_at")
     job = run_job(spark, "archive", "--store", STORE, "--queue", "orders", "--output", lake, *table)
     # Any reader of Delta Lake will do. This SQL engine comes with the package deltalake.
     sql = QueryBuilder().register("orders", DeltaTable(lake))

@@ -193,7 +193,7 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
         Option(
             "--format",
             "",
-            "Format of the archive. Default: that of the existing archive, or parquet (on Azure and Google, delta).",
+            "Format of the archive. Default: that of the existing archive, or delta.",
             choices=("delta", "parquet"),
             field="table_format",
         ),

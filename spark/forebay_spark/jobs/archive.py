@@ -23,6 +23,7 @@ from forebay_spark.archive.job.reporting import status_reporter
 from forebay_spark.archive.job.rounds import Rounds
 from forebay_spark.archive.job.status import QueueStatus, StatusCallback
 from forebay_spark.archive.parquet_archive import ParquetArchive
+from forebay_spark.archive.progress import WORK, parquet_queues
 from forebay_spark.archive.sources import Source, resolve_sources
 from forebay_spark.archive.storage_files import StorageFiles
 from forebay_spark.archive.table import is_table
@@ -129,14 +130,23 @@ def _open_archive(
     options: argparse.Namespace, destination: Destination, sources: Sequence[Source]
 ) -> tuple[Destination, Archive]:
     storage, root = destination.storage, destination.root
+    # In this order, because a table's directories appear as soon as another run has created it.
+    is_used = bool(storage.directories(root / WORK) or parquet_queues(storage, root))
     exists = is_table(storage, root)
     if exists and options.format == "parquet":
         raise OptionError(f"--format is parquet, but {root} is a Delta table: omit --format, or use another location")
-    if exists or options.format == "delta" or root.is_azure_or_google:
-        from forebay_spark.archive.delta.archive import DeltaArchive
+    may_choose = options.format is None and not exists and not root.is_azure_or_google
+    if options.format != "parquet" and not (may_choose and is_used):
+        from forebay_spark.archive.delta.archive import DeltaArchive, check_table_location
         from forebay_spark.archive.schemas.settings import TableOptions
 
-        storage.check_fencing(root)
+        try:
+            storage.check_fencing(root)
+            check_table_location(destination)
+        except (UnfencedError, OptionError) as error:
+            if not may_choose:
+                raise
+            raise type(error)(f"{error}. To write plain files instead of a Delta table, set --format parquet") from None
         table = TableOptions(
             body_schema(options),
             options.event_time or "",
@@ -147,12 +157,6 @@ def _open_archive(
         )
         return destination, DeltaArchive(destination, table, sources)
     _check_parquet_options(options, sources)
-    if options.format is None:
-        log.warning(
-            "--format is not set, so %s is plain Parquet, whose queries can fail or see rows twice during a run; "
-            "set it to delta for a new archive, or to parquet",
-            root,
-        )
     fenced = True
     try:
         storage.check_fencing(root)

@@ -17,13 +17,14 @@ from forebay_spark.storage import UnfencedError
 from forebay_spark.storage.local import LocalStorage
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
-from support.spark.archives import Killed, committed_bodies, committed_files, read_file, run_archive
+from support.spark.archives import Killed, committed_bodies, committed_files, read_file, run_archive, table_rows
 from support.spark.jobs import run_job
 from support.spark.queues import numbered
 
 pytestmark = pytest.mark.slow
 
 FIXTURE = CHECKOUT / "tests" / "data" / "archive-v1"
+PARQUET = "--format", "parquet"
 both_formats = pytest.mark.parametrize("kind", ["parquet", "delta"])
 
 
@@ -48,7 +49,7 @@ def kill(tasks):
 def test_a_queue_moves_into_one_sorted_file_per_date_and_is_left_empty(store, archive, tmp_path):
     queue = store.new_queue(maxPriority=1)
     store.publish(queue, numbered(3))
-    archive(queue, options=["--max-rows-per-batch", 8])
+    archive(queue, options=[*PARQUET, "--max-rows-per-batch", 8])
     store.publish(queue, [b"urgent" * 1000], priority=1, headers={"via": "post"})
     (message,) = store.messages(queue)
 
@@ -169,24 +170,64 @@ def test_storage_without_conditional_writes_warns_for_parquet_and_refuses_delta(
     with patch.object(LocalStorage, "replace", side_effect=UnfencedError("no conditional writes")):
         with pytest.raises(StorageError, match="no conditional writes"):
             archive(queue, options=["--format", "delta"])
+        with pytest.raises(StorageError, match=r"no conditional writes.* set --format parquet"):
+            archive(queue)
+        assert not archive(queue, options=PARQUET).failures
         assert not archive(queue).failures
     assert plain_bodies(tmp_path) == numbered(2)
     assert "no conditional writes" in caplog.text
-    assert "--format is not set" in caplog.text
+
+
+def test_new_archive_is_a_delta_table(store, archive, tmp_path):
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    assert not archive(queue).failures
+    assert table_rows(tmp_path, "body") == [(body,) for body in numbered(2)]
+
+
+def test_new_archive_that_only_hadoop_can_reach_needs_the_format_parquet(store, archive, tmp_path):
+    queue = store.new_queue()
+    with patch(
+        "forebay_spark.archive.delta.archive.delta_location", side_effect=OptionError("only Hadoop can encrypt")
+    ):
+        with pytest.raises(OptionError, match=r"only Hadoop can encrypt.* set --format parquet"):
+            archive(queue)
+        assert not archive(queue, options=PARQUET).failures
+
+
+@pytest.mark.parametrize("released", ["archive-v1", "archive-gaps-v1"])
+def test_released_parquet_archive_of_other_queues_keeps_its_format(store, archive, tmp_path, released):
+    shutil.copytree(FIXTURE.with_name(released), tmp_path, dirs_exist_ok=True)
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    assert not archive(queue).failures
+    assert not (tmp_path / "_delta_log").exists()
+    assert plain_bodies(tmp_path / f"queue={queue}") == numbered(2)
+
+
+@pytest.mark.parametrize("step", ["ParquetLedger._record", "ParquetLedger.commit"])
+def test_parquet_archive_whose_first_run_was_killed_keeps_its_format(store, archive, tmp_path, step):
+    queue = store.new_queue()
+    store.publish(queue, numbered(2))
+    with patch(f"forebay_spark.archive.parquet_archive.{step}", side_effect=Killed), pytest.raises(Killed):
+        archive(queue, options=PARQUET)
+    assert not archive(queue).failures
+    assert not (tmp_path / "_delta_log").exists()
+    assert plain_bodies(tmp_path) == numbered(2)
 
 
 def test_the_driver_writes_parquet_itself_where_arrow_has_no_client(store, archive, tmp_path):
     queue = store.new_queue()
     store.publish(queue, numbered(4))
     with patch("forebay_spark.archive.destination.arrow_files", side_effect=OptionError("only Hadoop can encrypt")):
-        result = archive(queue, options=["--max-rows-per-batch", 8], run_tasks=kill)
+        result = archive(queue, options=[*PARQUET, "--max-rows-per-batch", 8], run_tasks=kill)
     assert (result.failures, result.values["rows"], plain_bodies(tmp_path)) == ([], 4, numbered(4))
 
 
 @pytest.mark.parametrize("option", ["--schema=id INT", "--drop-bodies", "--retention=2d", "--store=b=127.0.0.1:1"])
 def test_delta_only_options_are_refused_for_parquet(store, archive, option):
     with pytest.raises(OptionError, match="needs a Delta table: specify --format delta"):
-        archive(store.new_queue(), options=[option])
+        archive(store.new_queue(), options=[*PARQUET, option])
 
 
 @pytest.mark.parametrize(
@@ -202,7 +243,7 @@ def test_changing_the_format_of_an_existing_archive_is_refused(store, archive, f
 def test_old_progress_record_is_resumed_and_uncommitted_files_are_deleted(store, archive, tmp_path):
     queue = store.new_queue()
     store.publish(queue, numbered(2))
-    archive(queue)
+    archive(queue, options=PARQUET)
     record = tmp_path / "_forebay" / queue / "progress.json"
     fields = json.loads(record.read_text())
     record.write_text(
@@ -226,7 +267,7 @@ def test_a_batch_whose_staged_file_was_deleted_is_written_again(store, archive, 
     queue, move = store.new_queue(), LocalStorage.move
     store.publish(queue, numbered(4))
     with patch.object(LocalStorage, "move", move_once), pytest.raises(Killed):
-        archive(queue, options=["--max-rows-per-batch", 8])
+        archive(queue, options=[*PARQUET, "--max-rows-per-batch", 8])
     shutil.rmtree(tmp_path / "_forebay" / queue / "staging")
 
     assert not archive(queue).failures

@@ -154,7 +154,7 @@ async def test_each_message_is_archived_once_despite_killed_executor_primary_and
     async with pods.primary.client() as client, client.publisher() as publisher:
         await publisher.send([make_message("orders", published[0])])
     job = ["--store", mirror.address, "--queue", "orders", "--max-rows-per-batch", str(BATCH), "--output"]
-    outputs = [str(cluster.disk / "archive")], [bucket, "--format", "delta", "--interval", "1s"]
+    outputs = [str(cluster.disk / "archive"), "--format", "parquet"], [bucket, "--format", "delta", "--interval", "1s"]
     runs = [json.dumps(["archive", *job, *output]) for output in outputs]
     driver = start("spark_jobs", cluster.master, json.dumps(cluster.conf), *runs, **cluster.environment)
 

@@ -86,7 +86,7 @@ OPTIONS = [
     ("", f"{TYPED} --max-event-age 1d", "add --event-time", [f"{TYPED} --max-event-age 1d --event-time at"]),
     ("", f"{DELTA} --drop-bodies", "add --schema", [f"{TYPED} --drop-bodies"]),
     ("", f"{DELTA} --source-time-zone UTC", "add --schema", [f"{TYPED} --source-time-zone Europe/Berlin"]),
-    ("", f"{ARCHIVE} --schema 'n INT'", "specify --format delta", [TYPED]),
+    ("", f"{PARQUET} --schema 'n INT'", "specify --format delta", [TYPED]),
     ("", f"{DELTA} --output {{lake}}%", "rename", [DELTA]),
     ("", f"{DELTA} --queue eu/{{queue}}", "use one of default", [f"{DELTA} --queue default/{{queue}}"]),
     ("", f"{DELTA} --store us={{address}}", "give each Store a name", [f"{NAMED} --store us={{address}}"]),

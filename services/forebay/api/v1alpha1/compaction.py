@@ -304,7 +304,7 @@ class ArchiveOptions(Model):
     """Format of the archive: `delta` or `parquet`.
 
     `bodySchema`, `protobuf`, `retention` and `additionalStores` imply `delta`. Otherwise it defaults to the format of
-    the existing archive, or to `parquet`. On Azure and Google, it is always `delta`.
+    the existing archive, or to `delta`. On Azure and Google, it is always `delta`.
     """
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
     """Columns to read from bodies or to compute with Spark SQL, e.g.

@@ -46,9 +46,7 @@ def spark() -> None:
     """
 
 
-@group.command(
-    epilog="Example: `forebay spark archive --store 127.0.0.1:7672 --queue orders --output lake --format delta`"
-)
+@group.command(epilog="Example: `forebay spark archive --store 127.0.0.1:7672 --queue orders --output lake`")
 @runs_job("archive")
 def archive(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
     """Move the messages of queues to a Delta Lake table or to Parquet exactly once, and merge small files.

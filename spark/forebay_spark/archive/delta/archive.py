@@ -29,7 +29,8 @@ log = logging.getLogger(__name__)
 class DeltaArchive:
     """An archive of queue messages that is stored as a Delta table.
 
-    The constructor creates the table if necessary, and applies the job's table options to it.
+    The constructor creates the table if necessary, and applies the job's table options to it. Call
+    `check_table_location` first.
     """
 
     def __init__(self, destination: Destination, options: TableOptions, sources: Collection[Source]) -> None:
@@ -43,7 +44,6 @@ class DeltaArchive:
                 raise OptionError(f"{root} is a Parquet archive: run convert-archive first, or use another location")
             rules = options.settings(None, queues).rules[queues[0]]
             destination.check_rules(rules)
-            check_table_location(destination)
             create_table(destination, [], [], rules.columns)
         self._log = DeltaLog(destination)
         self._commits = TableCommits(destination, self._log)
