@@ -106,7 +106,7 @@ async def round_trip(server: StoreServer, rows: int, archive: Path, *options: st
     assert await depth(server) == 0
     async with server.client() as store:
         await store.release(QUEUE)
-    runs["replay"] = run_job(server, rows, "replay", "--input", str(archive))
+    runs["replay"] = run_job(server, rows, "replay", "--input", str(archive), "--all-queues")
     assert await depth(server) == rows
     for name, run in runs.items():
         parts = ", ".join(f"{seconds:.1f} {kind}" for kind, seconds in run.cpu.items())

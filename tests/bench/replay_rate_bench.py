@@ -26,7 +26,7 @@ async def main():
             async with server.client() as store:
                 await store.release(QUEUE)
             cpu, wall = await repeat(
-                "replay", server, lambda: run("replay", "--store", server.address, "--input", table)
+                "replay", server, lambda: run("replay", "--store", server.address, "--input", table, "--all-queues")
             )
         script_cpu, script_wall = await repeat("gRPC and pyarrow", server, lambda: script(server, table))
     print(ratio_line("replay-steady", ROWS / wall, ROWS / script_wall))

@@ -289,6 +289,7 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
         ),
         Option("--to-exchange", "NAME", "Publish to this exchange."),
         Option("--to-queue", "NAME", "Publish only to this queue."),
+        _flag("--all-queues", "Publish to every queue that is bound to a message's original routing key."),
         Option("--run-id", "ID", "Skip the messages that an earlier run with the same ID and selection has published."),
         Option("--rate", "NUMBER", "Maximum messages to publish per second. Default: no limit.", Kind.RATE),
         _TLS,

@@ -49,6 +49,11 @@ def rate(text: str) -> float:
     raise argparse.ArgumentTypeError(f"invalid rate {text!r}: use a number of at least {MIN_RATE}, e.g. 500")
 
 
+def check(options: argparse.Namespace) -> None:
+    """Raise `OptionError` unless the options have exactly one destination."""
+    _target(options)
+
+
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Publish the selected archived messages to the Store, and return their number and size."""
     if options.since and options.until and options.since >= options.until:
@@ -66,7 +71,11 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     try:
         replay = replace(replay, marks=ensure_marks(storage, options.input))
     except (ForebayError, OSError) as error:  # a read-only archive that has no replay key
-        log.warning("the copies are not signed, so this archive would store them again: %s", error)
+        if not options.to_queue or options.to_queue in {file.queue for file in selection.files}:
+            raise OptionError(
+                f"the archive would store the replayed messages again, because its key cannot be created ({error}): "
+                "allow the job to write there, or set --to-queue to a queue that it does not archive"
+            ) from None
     # One task needs no coordination to keep a limit for all queues.
     tasks = 1 if options.rate else min(len({file.queue for file in selection.files}) or 1, MAX_TASKS)
     files = _direct_access(spark, selection) if options.where is None or lacks_connector(spark, options.input) else None
@@ -90,6 +99,13 @@ def _target(options: argparse.Namespace) -> PublishTarget:
     address = _text("--routing-key", options.address)
     exchange = _text("--to-exchange", options.to_exchange)
     queue = _text("--to-queue", options.to_queue)
+    if options.all_queues and (address or exchange or queue):
+        raise OptionError("--all-queues cannot be combined with another destination: omit one")
+    if not (options.all_queues or address or exchange or queue):
+        raise OptionError(
+            "the destination is missing: set --to-queue, --to-exchange or --routing-key, "
+            "or set --all-queues to publish to every queue that is bound to a message's original routing key"
+        )
     try:
         return PublishTarget(address, exchange, queue)
     except ValueError as error:

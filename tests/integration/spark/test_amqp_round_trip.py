@@ -58,7 +58,7 @@ def test_a_replay_reaches_the_queues_of_the_original_publish(spark, store, table
     table.archive()
     replay = "replay", "--store", store.server.address, "--input", table.path
 
-    assert not run_job(spark, *replay).failures
+    assert not run_job(spark, *replay, "--all-queues").failures
     assert not run_job(spark, *replay, "--routing-key", table.queue).failures
 
     assert store.bodies(table.queue) == archived * 2

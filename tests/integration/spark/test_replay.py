@@ -5,6 +5,7 @@ import re
 import shutil
 from datetime import date
 from operator import methodcaller
+from unittest.mock import Mock
 
 import pika
 import pytest
@@ -59,11 +60,14 @@ def test_replay_publishes_the_selection_in_order_and_a_rerun_adds_nothing(store,
 
 def test_replay_keeps_original_addresses_and_accepts_an_empty_selection(store, replay):
     queue = store.new_queue(bindings=["returns.#"])
-    result = replay()
+    with pytest.raises(OptionError, match=r"destination is missing: .* set --all-queues"):
+        replay()
+    assert store.bodies(queue) == []
+    result = replay("--all-queues")
     assert [(each.address, each.body) for each in store.messages(queue)] == [("returns.eu", b"lamp")]
     assert result.values["rows"] == 1
     assert [failure.partition(":")[0] for failure in result.failures] == ["orders"]  # no queue is bound to those
-    assert replay("--from", "2030-01-01").values == {"rows": 0, "bytes": 0}
+    assert replay("--all-queues", "--from", "2030-01-01").values == {"rows": 0, "bytes": 0}
 
 
 def test_dead_letters_go_back_to_one_queue_and_a_complete_run_publishes_nothing_again(spark, store, replay, tmp_path):
@@ -177,6 +181,15 @@ def test_replay_rate_limit_is_shared_by_all_queues_and_ignores_duplicates(store,
     assert store.bodies(queue) == [*ORDERS, b"lamp"]
 
 
+def test_archive_whose_key_cannot_be_created_is_replayed_only_to_a_queue_outside_it(store, replay, monkeypatch):
+    queue = store.new_queue()
+    monkeypatch.setattr(replay_job, "ensure_marks", Mock(side_effect=PermissionError("read-only")))
+    for destination in ["--routing-key", queue], ["--to-queue", "orders"]:
+        with pytest.raises(OptionError, match=r"would store the replayed messages again.* set --to-queue"):
+            replay(*destination)
+    assert replay("--to-queue", queue).values["rows"] == 7
+
+
 def test_an_archive_is_replayed_from_s3(store, replay, bucket):
     queue, root = store.new_queue(), Location.parse(f"{bucket}/shop")
     storage = open_storage(None, root)
@@ -190,7 +203,7 @@ def test_an_archive_is_replayed_from_s3(store, replay, bucket):
 def test_an_archive_is_replayed_from_another_hadoop_file_system(spark, store, replay):
     queue = store.new_queue()
     spark.sparkContext._jsc.hadoopConfiguration().set("fs.viewfs.mounttable.replay.link./shop", FIXTURE.as_uri())
-    replay("--input", "viewfs://replay/shop", "--routing-key", queue, "--rate", 1000)
+    replay("--input", "viewfs://replay/shop", "--to-queue", queue, "--rate", 1000)
     assert store.bodies(queue) == [*ORDERS, b"lamp"]
 
 
@@ -210,8 +223,9 @@ def test_read_archive_opens_only_the_dates_in_its_range(spark):
         (["--from", "2026-03-02", "--until", "2026-03-01"], "is not before --until"),
         (["--routing-key", " "], "--routing-key is empty"),
         (["--routing-key", "a", "--to-queue", "b"], "invalid --to-queue: .* specify only the queue"),
+        (["--all-queues"], "--all-queues cannot be combined"),
     ],
 )
 def test_invalid_replay_selection_raises_an_explanatory_error(replay, options, problem):
     with pytest.raises(OptionError, match=problem):
-        replay(*options)
+        replay("--routing-key", "again", *options)

@@ -115,7 +115,7 @@ def test_forebay_word_allows_what_each_end_of_a_shovel_calls(endpoint):
     ("kind", "spec"),
     [
         ("Store", {"job": "archive", "archive": {"queues": ["a"]}, "output": "s3a://lake/a"}),
-        ("Store", {"job": "replay", "replay": {"input": "s3a://lake/a"}}),
+        ("Store", {"job": "replay", "replay": {"input": "s3a://lake/a", "allQueues": True}}),
         ("Outfeed", {"job": "compact-outcomes", "output": "s3a://lake/a"}),
     ],
 )

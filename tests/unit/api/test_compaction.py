@@ -92,11 +92,26 @@ def test_invalid_archive_spec_error_names_the_field(archive, spec, expected):
 
 ON_A_STORE = {"targetRef": {"kind": "Store", "name": "shop"}}
 ON_AN_OUTFEED = {"targetRef": {"kind": "Outfeed", "name": "hub"}}
-FILTERED = {"job": "replay", "replay": {"input": "gs://lake/shop", "where": "priority > 1"}}
+FILTERED = {"job": "replay", "replay": {"input": "gs://lake/shop", "where": "priority > 1", "toQueue": "mail"}}
 
 
 def test_replay_with_a_condition_needs_no_connector():
     assert not read_object({**COMPACTION, "spec": ON_A_STORE | FILTERED}).violations
+
+
+@pytest.mark.parametrize(
+    ("destination", "problem"),
+    [
+        ({}, "spec.replay.toQueue: is missing"),
+        ({"allQueues": False}, "spec.replay.toQueue: is missing"),
+        ({"allQueues": True, "address": "again"}, "spec.replay.allQueues: cannot be set together"),
+        ({"toQueue": "mail", "toExchange": "events"}, "spec.replay.toQueue: cannot be set together"),
+    ],
+)
+def test_replay_needs_exactly_one_destination(destination, problem):
+    spec = ON_A_STORE | {"job": "replay", "replay": {"input": "gs://lake/shop", **destination}}
+    [violation] = read_object({**COMPACTION, "spec": spec}).violations
+    assert problem in str(violation)
 
 
 @pytest.mark.parametrize("output", ["gs://lake/shop", "abfss://lake@shop.dfs.core.windows.net/shop"])

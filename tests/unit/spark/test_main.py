@@ -46,8 +46,8 @@ def test_last_output_line_has_the_job_stats_and_timings(job, capsys) -> None:
     ("words", "required"),
     [
         ("archive --store a:1 --queue q --output s3://lake/a", False),
-        ("replay --store a:1 --input s3://lake/a", False),
-        ("replay --store a:1 --input s3://lake/a --where true", True),
+        ("replay --store a:1 --all-queues --input s3://lake/a", False),
+        ("replay --store a:1 --all-queues --input s3://lake/a --where true", True),
         ("compact-outcomes --outfeed a:1 --to s3://lake/a", True),
     ],
 )

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:4afd8a7e476420ec75744d6110bbd4e9d761af90f1fe65b2f7a303188b8c3d9b
+    forebay.dev/checksum: sha256:c88d537da98974516527b1c49dbdba00b1effa01981c74063d5036de9212a4ba
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -327,7 +327,7 @@ spec:
                     type: boolean
                   format:
                     description: 'Format of the archive: `delta` or `parquet`. `bodySchema`, `protobuf`, `retention` and `additionalStores`
-                      imply `delta`. Otherwise it defaults to the format of the existing archive, or to `parquet`. On Azure
+                      imply `delta`. Otherwise it defaults to the format of the existing archive, or to `delta`. On Azure
                       and Google, it is always `delta`.'
                     type: string
                     enum:
@@ -632,6 +632,10 @@ spec:
                     x-kubernetes-validations:
                     - rule: self.matches("^[^\\x00-\\x20\\x7f,/]+$")
                       message: expected a queue name without spaces, ',' or '/', e.g. orders or billing::orders
+                  allQueues:
+                    description: Whether each message goes to every queue that is bound to its original exchange and routing
+                      key. It cannot be combined with another destination.
+                    type: boolean
                   rate:
                     description: Maximum number of messages to publish per second. Unlimited if omitted.
                     type: integer

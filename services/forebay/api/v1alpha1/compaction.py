@@ -427,7 +427,10 @@ class BackfillOptions(Model):
 
 
 class ReplayOptions(Model):
-    """The messages that `replay` publishes. A message must match all filters that are set."""
+    """The messages that `replay` publishes, and their destination. A message must match all filters that are set.
+
+    A destination is required: `toQueue`, `toExchange`, `address` or `allQueues`.
+    """
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("queues"),)
 
@@ -455,8 +458,23 @@ class ReplayOptions(Model):
 
     It cannot be combined with `address` or `toExchange`.
     """
+    all_queues: Flag | None = None
+    """Whether each message goes to every queue that is bound to its original exchange and routing key.
+
+    It cannot be combined with another destination.
+    """
     rate: Annotated[int, Integer(1, 1_000_000_000, "messages per second")] | None = None
     """Maximum number of messages to publish per second. Unlimited if omitted."""
+
+    def destination_problems(self) -> Iterator[Problem]:
+        """Yield an error if the destination is missing or ambiguous."""
+        has_route = self.address or self.to_exchange
+        if self.to_queue and has_route:
+            yield "toQueue", "cannot be set together with address or toExchange; remove those"
+        if self.all_queues and (self.to_queue or has_route):
+            yield "allQueues", "cannot be set together with toQueue, toExchange or address; remove one"
+        if not (self.all_queues or self.to_queue or has_route):
+            yield "toQueue", "is missing; set it, toExchange or address, or set allQueues to reach every bound queue"
 
 
 LIMIT_COVERS_REQUEST = ClusterRule(
@@ -726,8 +744,7 @@ class CompactionSpec(Model):
         """Raise a validation error for mistakes that the CRD's rules do not cover. The operator reports them."""
         if self.backfill and (problems := [(f"backfill.{field}", text) for field, text in self.backfill.problems()]):
             raise PydanticCustomError("rules", "{text}", error_context(problems))
-        if self.replay and self.replay.to_queue and (self.replay.address or self.replay.to_exchange):
-            problems = [("replay.toQueue", "cannot be set together with address or toExchange; remove those")]
+        if self.replay and (problems := [(f"replay.{key}", text) for key, text in self.replay.destination_problems()]):
             raise PydanticCustomError("rules", "{text}", error_context(problems))
         if self.archive is None:
             return self

@@ -96,12 +96,13 @@ def gaps(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
     _run(job, output, print_gaps)
 
 
-@group.command(epilog="Example: `forebay spark replay --store 127.0.0.1:7672 --input lake --from 2026-03-01`")
+@group.command(epilog="Example: `forebay spark replay --store 127.0.0.1:7672 --input lake --to-queue orders`")
 @runs_job("replay")
 def replay(job: list[str], output: OutputOption = Output.TABLE) -> None:
     """Publish archived messages to a Store, selected by queue, time range or SQL condition.
 
-    They stay in their virtual host, and are marked so that they are not archived again.
+    Choose their destination with --to-queue, --to-exchange, --routing-key or --all-queues. They stay in their virtual
+    host, and are marked so that they are not archived again.
     """
     _run(job, output)
 

@@ -58,7 +58,7 @@ with spark_session("versions", 1) as spark:
             "--format=delta",
             "--schema=id INT, share INT AS 2 div id",
         ),
-        "replayed": run_job(spark, "replay", f"--input={table}", "--where=share > 0"),
+        "replayed": run_job(spark, "replay", f"--input={table}", "--where=share > 0", "--all-queues"),
         "read": bodies(spark),
         "streamed": stream(spark),
     }

@@ -140,14 +140,14 @@ async def test_replay_filters_are_passed_as_escaped_job_arguments(env):
 async def test_replay_has_a_new_run_id_only_for_another_selection_or_destination(env):
     async def run_id(**replay):
         _, options = await started(env, job="replay", replay={"input": "s3a://lake/a", **replay}, **ON_STORE, **S3)
-        assert options.to_queue == replay.get("toQueue")
+        assert (options.to_queue, options.all_queues) == (replay.get("toQueue"), "allQueues" in replay)
         env.delete(COMPACTION, "nightly")
         await env.settle()
         return options.run_id
 
-    first = await run_id()
+    first = await run_id(allQueues=True)
     assert first.startswith("once:nightly-")
-    assert await run_id(rate=5) == first
+    assert await run_id(allQueues=True, rate=5) == first
     assert await run_id(toQueue="mail") != first
 
 

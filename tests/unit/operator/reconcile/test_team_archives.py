@@ -80,7 +80,11 @@ async def test_job_has_only_the_certificate_of_its_user(env):
         ({"queue": "payroll"}, "NotGranted", "'payroll' is not granted"),
         ({"queue": "events"}, "NotGranted", "'events' is not granted for archiving"),
         ({"userRef": {"name": "greedy"}}, "NotGranted", "StoreUser greedy (spec.userRef): spec.tags"),
-        ({"job": "replay", "archive": None, "replay": {"input": "/lake"}}, "AccessDenied", "may not publish"),
+        (
+            {"job": "replay", "archive": None, "replay": {"input": "/lake", "allQueues": True}},
+            "AccessDenied",
+            "may not publish",
+        ),
         ({"queue": "absent"}, "NotGranted", "'absent' is not granted"),
         ({"queue": "eu::red.jobs"}, "NotGranted", "is not granted"),
         ({"queue": "red.typo"}, "TargetMissing", "no StoreQueue red.typo"),
