@@ -1,7 +1,6 @@
 """The reader for `spark.readStream` on a Store's queues. It needs Spark 4.2."""
 # ruff: noqa: N802 - Spark names the methods
 
-import logging
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -23,8 +22,6 @@ from forebay_spark.connector.readers import READ_OPTIONS, Batch, RangeReader
 from forebay_spark.connector.time_order import cut_by_time
 from forebay_spark.errors import OptionError
 
-log = logging.getLogger(__name__)
-
 Offset = dict[str, Any]
 
 OFFSET_VERSION = 1
@@ -34,8 +31,9 @@ _STREAM_OPTIONS = ("maxRowsPerTrigger", "advanceByTime", "claim", "readOnly")
 class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailableNow):
     """The Spark streaming reader of `forebay.store`, which reads queues in micro-batches.
 
-    Unless it is read-only, it acquires the exclusive right to consume the queues, and removes the messages of each
-    batch that Spark has committed.
+    A new query is read-only, unless it sets `readOnly` to false or has a `claim`. It then acquires the exclusive right
+    to consume the queues, and removes the messages of each batch that Spark has committed. Without those options, a
+    restarted query keeps the mode of its checkpoint.
 
     Each offset holds both the start and the end of its batch, so that a repeated batch has the same rows. The offset
     also holds the owner name under which the query consumes the queues. Another query can therefore continue reading
@@ -46,14 +44,13 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         parsed = SourceOptions(options, "readStream", (*READ_OPTIONS, *_STREAM_OPTIONS))
         super().__init__(parsed, schema, cores)
         self._max_rows: int | None = parsed.get("maxRowsPerTrigger", parse_count, None)
-        self._read_only = parsed.get("readOnly", parse_flag, default=False)
         self._claim = parsed.get("claim", str, "")
+        self._read_only = parsed.get("readOnly", parse_flag, default=not self._claim)
+        self._is_mode_fixed = bool(self._claim or parsed.get("readOnly", str, ""))
+        """Whether the options or an earlier offset have decided `_read_only`. Otherwise the checkpoint decides."""
         if self._read_only and self._claim:
             raise OptionError(f"option claim is {self._claim!r}, but a query with readOnly takes no claim: omit one")
-        self._by_time = parsed.get("advanceByTime", parse_flag, default=False)
-        # A query that sets these options has made its choice.
-        self._warns_of_order = bool(self._max_rows) and not parsed.get("advanceByTime", str, "")
-        self._warns_of_removal = not (self._claim or parsed.get("readOnly", str, ""))
+        self._by_time = parsed.get("advanceByTime", parse_flag, default=True)
         self._has_claims = False
         self._connection: StoreConnection | None = None
         self._cursors: dict[str, QueueCursor] = {}
@@ -89,8 +86,6 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         another batch follows. The final batch would then stay in the queues.
         """
         last = self._attach(start)
-        if self._warns_of_removal and start == self.initialOffset():
-            self._warn_of_removal()
         with self._claimed(recorded=start != self.initialOffset()):
             batch = self._plan(last, limit.max_rows if isinstance(limit, ReadMaxRows) else None)
         if batch is None:
@@ -159,7 +154,6 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
 
         batch = plan(self._ends, {})
         backlogs = {queue: sum(map(len, ranges.levels)) for queue, ranges in batch.items()}
-        self._warn_of_order(batch)
         if max_rows and sum(backlogs.values()) > max_rows:
             if self._by_time:
                 batch = plan(self._ends_by_time(batch, max_rows), {})
@@ -191,32 +185,6 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
             for queue, ranges in backlog.items()
         }
 
-    def _warn_of_removal(self) -> None:
-        """Warn once that this query removes the messages that it reads from the queues.
-
-        This matters most for a query with a temporary checkpoint, but Spark does not tell a source whether that is the
-        case.
-        """
-        self._warns_of_removal = False
-        log.warning(
-            "this query REMOVES the messages that it reads from %s, and keeps consumers out until you run "
-            "`forebay store release QUEUE`. Without a checkpointLocation, it cannot be restarted until then. "
-            "To remove nothing, set the option readOnly to true; to silence this warning, set it to false",
-            ", ".join(self._queues),
-        )
-
-    def _warn_of_order(self, backlog: Batch) -> None:
-        """Warn once that `maxRowsPerTrigger` can deliver rows out of order, so that a watermark drops them.
-
-        The warning is logged in advance, without waiting for a backlog that is large enough to lose rows.
-        """
-        if self._warns_of_order and sum(len(ranges.levels) for ranges in backlog.values()) > 1:
-            self._warns_of_order = False
-            log.warning(
-                "maxRowsPerTrigger divides a backlog by queue and priority, so a watermark can drop rows as late: "
-                "set the option advanceByTime to true, or to false to silence this warning"
-            )
-
     def _stale_queues(self, batch: Batch) -> set[str]:
         """Return the queues that were restored or created again since an earlier run planned this batch."""
         return {queue for queue, cursor in self._cursors.items() if queue in batch and cursor.stale == batch[queue]}
@@ -229,8 +197,11 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         if offset.get("version") != OFFSET_VERSION:
             raise OptionError(f"the checkpoint has offsets of version {offset.get('version')}: upgrade Forebay")
         if offset != self.initialOffset() and offset.get("readOnly", False) != self._read_only:
-            value = str(not self._read_only).lower()
-            raise OptionError(f"the checkpoint was written with readOnly={value}: keep that, or use a new checkpoint")
+            if self._is_mode_fixed:
+                mode = f"readOnly={str(not self._read_only).lower()}"
+                raise OptionError(f"the checkpoint was written with {mode}: keep that, or use a new checkpoint")
+            self._read_only = not self._read_only
+        self._is_mode_fixed = True
         batch = {queue: QueueRanges.from_json(ranges) for queue, ranges in offset["queues"].items()}
         if self._connection is None:
             self._connection = connection = StoreConnection(self._endpoint)

@@ -81,8 +81,8 @@ def test_a_stream_between_queues_that_fails_and_restarts_moves_each_message_once
     queries = []
 
     def run():
-        source = spark.readStream.format(FORMAT).options(**store.options, queues=f"{first},{second}")
-        writer = source.option("maxRowsPerTrigger", 20).load().writeStream.format(FORMAT)
+        source = spark.readStream.format(FORMAT).options(**store.options, queues=f"{first},{second}", readOnly=False)
+        writer = source.options(maxRowsPerTrigger=20, advanceByTime=False).load().writeStream.format(FORMAT)
         writer.options(**store.options, address=target, checkpointLocation=str(tmp_path))
         queries.append(writer.trigger(availableNow=True).start())
         queries[-1].awaitTermination()
@@ -105,7 +105,7 @@ def test_one_run_without_fail_on_data_loss_reads_a_recreated_queue(spark, store,
 
     def run():
         source = spark.readStream.format(FORMAT).options(**store.options, queues=queue, failOnDataLoss="false")
-        writer = source.load().writeStream.format(FORMAT)
+        writer = source.option("readOnly", "false").load().writeStream.format(FORMAT)
         writer.options(**store.options, address=target, checkpointLocation=str(tmp_path))
         writer.trigger(availableNow=True).start().awaitTermination()
 
@@ -121,7 +121,9 @@ def test_one_run_without_fail_on_data_loss_reads_a_recreated_queue(spark, store,
 def test_a_sink_with_a_wrong_schema_fails_before_anything_is_removed(spark, store, tmp_path):
     queue = store.new_queue()
     store.publish(queue, numbered(2))
-    rows = spark.readStream.format(FORMAT).options(**store.options, queues=queue).load().select("position")
+    rows = (
+        spark.readStream.format(FORMAT).options(**store.options, queues=queue, readOnly=False).load().select("position")
+    )
     writer = rows.writeStream.format(FORMAT).options(**store.options, address="x", checkpointLocation=str(tmp_path))
 
     with pytest.raises(PySparkException, match="column body is missing"):

@@ -26,7 +26,7 @@ def stream(spark):
     """Read a queue of its own, because the archive keeps its claim on `orders`."""
     seen = []
     try:
-        messages = spark.readStream.format("forebay.store").options(store=STORE, queues="clicks").load()
+        messages = spark.readStream.format("forebay.store").options(store=STORE, queues="clicks", readOnly=False).load()
         writer = messages.writeStream.foreachBatch(lambda batch, _: seen.append(batch.count()))
         writer.option("checkpointLocation", str(DIRECTORY / "checkpoint")).trigger(
             availableNow=True

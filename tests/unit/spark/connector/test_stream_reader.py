@@ -30,10 +30,9 @@ async def store(tmp_path, monkeypatch):
 
 
 @asynccontextmanager
-async def query(*, read_only=False, **changes):
+async def query(**changes):
     """Yield a function that plans the batch after an offset, as Spark does, and returns its end."""
-    options = {"store": "127.0.0.1:1", "queues": "orders", "maxRowsPerTrigger": "2", "readOnly": str(read_only).lower()}
-    reader = StreamReader(options | changes, SCHEMA)
+    reader = StreamReader({"store": "127.0.0.1:1", "queues": "orders", "maxRowsPerTrigger": "2"} | changes, SCHEMA)
 
     def plan(start):
         start = start or reader.initialOffset()
@@ -47,46 +46,36 @@ async def query(*, read_only=False, **changes):
         await asyncio.to_thread(reader.stop)
 
 
-@pytest.mark.parametrize("read_only", [False, True])
-async def test_batch_leaves_the_queue_only_when_spark_asks_for_the_next(store, read_only):
+MODES = [({}, False), ({"readOnly": "true"}, False), ({"readOnly": "false"}, True), ({"claim": "totals"}, True)]
+
+
+@pytest.mark.parametrize(("options", "removes"), MODES)
+async def test_batch_leaves_the_queue_only_on_request_and_when_spark_asks_for_the_next(store, options, removes):
     offset = None
-    async with query(read_only=read_only) as plan:
+    async with query(**options) as plan:
         for committed in (0, 2, 4):
             offset = await plan(offset)
-            assert await store.bodies("orders") == BODIES[0 if read_only else committed :]
+            assert await store.bodies("orders") == BODIES[committed if removes else 0 :]
+    assert bool(offset["claim"]) == removes
 
 
-async def test_restarted_query_continues_under_the_claim_of_its_checkpoint(store):
-    async with query() as plan:
+@pytest.mark.parametrize(("options", "removes"), MODES)
+async def test_query_without_options_continues_with_the_mode_claim_and_position_of_its_checkpoint(
+    store, options, removes
+):
+    async with query(**options) as plan:
         checkpoint = await plan(None)
     async with query() as plan:
-        await plan(checkpoint)
-    assert await store.bodies("orders") == BODIES[2:]
+        offset = await plan(checkpoint)
+    assert (offset["claim"], offset["queues"]["orders"]["levels"]) == (checkpoint["claim"], [[2, 4]])
+    assert await store.bodies("orders") == BODIES[2 if removes else 0 :]
 
 
-async def test_checkpoint_of_a_read_only_query_cannot_remove_messages(store):
-    async with query(read_only=True) as plan:
-        checkpoint = await plan(None)
+@pytest.mark.parametrize("options", [{"readOnly": "false"}, {"claim": "totals"}])
+async def test_checkpoint_of_a_read_only_query_cannot_remove_messages(store, options):
     async with query() as plan:
+        checkpoint = await plan(None)
+    async with query(**options) as plan:
         with pytest.raises(OptionError, match="written with readOnly=true"):
             await plan(checkpoint)
     assert await store.bodies("orders") == BODIES
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("options", "warnings"),
-    [
-        ({"queues": "orders"}, 0),
-        ({"queues": "orders,returns"}, 1),
-        ({"queues": "ranked"}, 1),
-        ({"queues": "ranked", "advanceByTime": "false"}, 0),
-    ],
-)
-async def test_row_limit_on_several_queues_or_priorities_warns_before_a_backlog(store, caplog, options, warnings):
-    store.add("StoreQueue", "returns")
-    store.add("StoreQueue", "ranked", maxPriority=1)
-    await store.apply()
-    async with query(read_only=True, maxRowsPerTrigger="100", **options) as plan:
-        await plan(await plan(None))
-    assert caplog.text.count("set the option advanceByTime") == warnings
