@@ -9,9 +9,12 @@ from collections.abc import Callable, Collection
 from typing import NamedTuple
 
 from forebay_spark.archive.frontiers import HEARTBEAT_SECONDS, Frontier
+from forebay_spark.archive.progress import ArchiveError
 
 log = logging.getLogger(__name__)
 
+DEFAULT_PATIENCE_SECONDS = 900.0
+"""How long an archive may be overdue before a query that waits for it fails."""
 _MICROSECONDS = 1_000_000
 
 
@@ -35,11 +38,13 @@ class Horizons:
     """Determines how far a streaming query may read without running ahead of any queue's archive.
 
     The limit is the receive time up to which the slowest queue is archived. A queue is ignored if its archive job has
-    been overdue for more than `patience` seconds.
+    been overdue for more than `patience` seconds. If `patience` is None, no queue is ignored, and `note_wait` fails
+    instead.
     """
 
-    def __init__(self, patience: float, clock: Callable[[], float] = time.time) -> None:
-        self._patience = patience
+    def __init__(self, patience: float | None, clock: Callable[[], float] = time.time) -> None:
+        self._may_skip = patience is not None
+        self._patience = DEFAULT_PATIENCE_SECONDS if patience is None else patience
         self._clock = clock
         self._warned: dict[tuple[str, str], Frontier] = {}
 
@@ -47,11 +52,10 @@ class Horizons:
         """Return the range of receive times that a streaming query must not read yet, if any.
 
         Each of `frontiers` gives the receive time up to which one queue is archived. The range begins after the
-        earliest of these times, so that the query does not run ahead of the slowest queue. A queue whose archive job
-        has been overdue for too long is ignored.
+        earliest of these times, so that the query does not run ahead of the slowest queue.
         """
         now = self._clock()
-        awaited = [frontier for frontier in frontiers if now < frontier.due + self._patience]
+        awaited = [frontier for frontier in frontiers if not self._may_skip or now < frontier.due + self._patience]
         for frontier in frontiers if awaited else ():
             if frontier not in awaited and self._is_new_warning(frontier):
                 log.warning(
@@ -69,13 +73,21 @@ class Horizons:
     def note_wait(self, frontier: Frontier) -> None:
         """Log a warning, once, that the query is waiting for a queue whose archive job is overdue.
 
-        Nothing is logged until the job is more than twice `HEARTBEAT_SECONDS` past its deadline.
+        Nothing is logged until the job is more than twice `HEARTBEAT_SECONDS` past its deadline. Raises
+        `ArchiveError` if it is overdue for too long.
         """
         remaining = frontier.due + self._patience - self._clock()
+        if remaining <= 0 and not self._may_skip:
+            raise ArchiveError(
+                f"the archive of queue {frontier.queue} of Store {frontier.store} is more than "
+                f"{self._patience / 60:.0f} minutes overdue, and newer rows wait for it: run that archive, omit the "
+                "queue from the option queues, or set the option maxArchiveDelay. The query then waits that long "
+                "and continues without the queue, so a watermark can drop its later rows"
+            )
         if self._clock() > frontier.due + 2 * HEARTBEAT_SECONDS and self._is_new_warning(frontier._replace(due=0)):
             log.warning(
                 "newer rows wait up to %.0f s more for the archive of queue %s of Store %s, which is overdue: "
-                "restart it, or lower the option maxArchiveDelay",
+                "restart it, or set the option maxArchiveDelay",
                 remaining,
                 frontier.queue,
                 frontier.store,

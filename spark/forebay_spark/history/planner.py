@@ -89,7 +89,8 @@ class Planner:
         self._tails = tails
         self._snapshot = Snapshot(TableAccess.of(settings.root))
         self._known_queues = self._snapshot.archived_queues()
-        self._horizons = Horizons(settings.max_archive_delay.total_seconds())
+        delay = settings.max_archive_delay
+        self._horizons = Horizons(None if delay is None else delay.total_seconds())
         self._last_messages = LastMessages(self._snapshot, tails, self._refresh)
         self._observed: dict[Series, Tail] = {}
         self.lag = 0

@@ -85,7 +85,7 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
             if awaited and self._available_now:
                 log.warning(
                     "this run ends without about %d rows, which wait for the archive of queue %s of Store %s: run it "
-                    "again after that archive, or set the option store, or lower the option maxArchiveDelay",
+                    "again after that archive, or set the option store, or set a short maxArchiveDelay",
                     self._planner().lag,
                     awaited.queue,
                     awaited.store,

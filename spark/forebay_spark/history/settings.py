@@ -15,7 +15,6 @@ from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 
 DEFAULT_PARTITION_ROWS = 2_000_000
-DEFAULT_ARCHIVE_DELAY = timedelta(minutes=15)
 _NAMES = (
     *("path", "queues", "columns", "startingTimestamp", "maxRowsPerTrigger", "maxRowsPerPartition", "cores"),
     "maxArchiveDelay",
@@ -43,8 +42,11 @@ class Settings:
     max_rows: int | None
     partition_rows: int
     cores: int
-    max_archive_delay: timedelta
-    """How long the query waits for a queue whose archive job is overdue, before it reads newer rows."""
+    max_archive_delay: timedelta | None
+    """How long the query waits for a queue whose archive job is overdue, before it reads newer rows.
+
+    If it is None, the query never passes that queue.
+    """
 
     def with_store_names(self, names: Collection[str]) -> Self:
         """Return the settings with a name filled in for a Store that the user gave without one.
@@ -70,7 +72,7 @@ class Settings:
             options.get("maxRowsPerTrigger", parse_count, None),
             options.get("maxRowsPerPartition", parse_count, DEFAULT_PARTITION_ROWS),
             options.get("cores", parse_count, cores),
-            options.get("maxArchiveDelay", parse_duration, DEFAULT_ARCHIVE_DELAY),
+            options.get("maxArchiveDelay", parse_duration, None),
         )
 
 

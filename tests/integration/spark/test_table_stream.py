@@ -20,6 +20,7 @@ from forebay_spark.archive import read_archive
 from forebay_spark.archive.conversion import convert_archive
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.frontiers import Frontier
 from forebay_spark.archive.maintenance import log_cleanup
 from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.progress import ArchiveError, QueueLayout
@@ -237,6 +238,33 @@ def test_archived_rows_wait_for_the_earlier_ones_of_another_queue(table, start, 
     query.restart(maxArchiveDelay="1ms")
     time.sleep(0.002)
     assert query.batches() == [[5]]
+
+
+@pytest.mark.parametrize("is_other_stopped", [False, True])
+def test_query_fails_instead_of_passing_a_queue_whose_archive_is_overdue(table, start, is_other_stopped):
+    def stop_an_hour_ago(*queues):
+        for file in table.path.glob("_forebay_frontiers/*.json"):
+            if (frontier := Frontier.decode(file.read_bytes())).queue in queues:
+                times = {"complete_until": frontier.complete_until - 3600, "due": frontier.due - 3600}
+                file.write_bytes(frontier._replace(**times).encode())
+
+    late = QueueTable(table.store, table.path)
+    late.archive(*SCHEMA)
+    publish(table.store, late.queue, 0)
+    add(table, 1)
+    stop_an_hour_ago(late.queue, table.queue if is_other_stopped else None)
+
+    query = start(table.path)
+    with pytest.raises(ArchiveError, match=rf"archive of queue {late.queue} .* queues, .* maxArchiveDelay"):
+        query.batch()
+    assert start(table.path, maxArchiveDelay="15m").batches() == [[1]]
+    assert start(table.path, maxArchiveDelay="2h").batches() == []
+    assert start(table.path, **table.store.options).batches() == [[0, 1]]
+    if not is_other_stopped:
+        assert start(table.path, queues=table.queue).batches() == [[1]]
+    late.archive()
+    table.archive()
+    assert query.batches() == [[0, 1]]
 
 
 def test_archived_rows_wait_for_the_earlier_ones_of_a_lower_priority(store, tmp_path, start):

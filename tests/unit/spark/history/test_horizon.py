@@ -3,6 +3,7 @@
 import pytest
 
 from forebay_spark.archive.frontiers import Frontier
+from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.history.horizon import Horizons
 
 STOPPED = Frontier("eu", "returns", complete_until=1000, due=1030)
@@ -31,3 +32,13 @@ def test_table_that_no_job_writes_is_read_to_its_end(caplog):
 @pytest.mark.parametrize("data", [b"", b"\xff", b"[]", b"{}", RUNNING._replace(due=float("nan")).encode()])
 def test_damaged_frontier_is_ignored(data):
     assert Frontier.decode(data) is None
+
+
+def test_without_a_patience_an_overdue_archive_is_awaited_for_15_minutes_and_then_fails_the_query():
+    def wait(now):
+        horizons = Horizons(None, clock=lambda: now)
+        horizons.note_wait(horizons.find([STOPPED, RUNNING]).frontier)
+
+    wait(STOPPED.due + 899)
+    with pytest.raises(ArchiveError, match="queue returns of Store eu is more than 15 minutes overdue"):
+        wait(STOPPED.due + 900)
