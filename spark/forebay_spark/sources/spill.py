@@ -2,22 +2,24 @@
 
     spark.read.format("forebay.spill").options(urlFile=…, service="outfeed", uid=…).load()
 
-A backlog consists of Redis streams. The source reads the backlog streams and deferred streams that the service no
-longer appends to. If a schema is given, only its columns are built. Two options restrict what is read:
+A backlog consists of Redis streams. The source reads all of them but the dead letters. If a schema is given, only its
+columns are built. Two options restrict what is read:
 
 - `owner` selects the backlog of one peer, recipient or publisher.
 - `plan` selects the streams that a compaction plan lists (see `forebay_spark.compaction.plans`).
 
 Writing to the source atomically replaces the streams that `plan` lists, so Redis needs free memory for all new rows.
 
-Compressing an Outfeed's entries removes their message IDs, unless the compaction was told to keep them. Such a row has
-no `message_id`, and its `entry` has zeros in place of the ID.
+Compressing an Outfeed's entries removes their message IDs, unless the compaction was told to keep them. Such a row's
+`entry` has zeros in place of the ID. The column `message_id` is therefore not in the default schema, and reading it
+fails at such a row.
 """
 
-import logging
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import groupby
+from typing import NamedTuple, Self
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark.sql.datasource import (
@@ -32,12 +34,13 @@ from pyspark.sql.types import StructType
 import forebay_spark.sources.full_package  # noqa: F401 - explains a missing package
 from forebay.spill import Kind
 from forebay.spill.compaction import Input, Output, Plan, Reason
+from forebay.spill.spool.metadata import SpoolMetadata
 from forebay_spark.compaction.columns import COLUMNS, EntryColumns, SegmentOrigin, schema_ddl
 from forebay_spark.compaction.plans import parse_plan
 from forebay_spark.compaction.rewriter import ARTICLE_SERVICE
 from forebay_spark.compaction.spill_location import SpillLocation
-from forebay_spark.compaction.tokens import message_id
-from forebay_spark.errors import AbortedError, OptionError
+from forebay_spark.compaction.tokens import HEADER, OMITTED
+from forebay_spark.errors import AbortedError, BusyError, OptionError
 
 FORMAT = "forebay.spill"
 READ_BATCH = 10_000
@@ -49,8 +52,6 @@ Entries are written in the order of the partitions, and of the rows within each.
 and otherwise says why the entry is dropped. A dropped row needs its `entry` only if the Outfeed must release the stored
 article. Rows with the same `kind` and `reason` must be adjacent.
 """
-
-log = logging.getLogger(__name__)
 
 Row = tuple[str, Reason | None, int, bytes | None]
 """One backlog entry to write to Redis, as (kind, drop reason, append time, entry bytes).
@@ -68,8 +69,8 @@ class SpillSource(DataSource):
         return FORMAT
 
     def schema(self) -> str:
-        """Return the default schema, which has all columns."""
-        return schema_ddl(COLUMNS)
+        """Return the default schema, which has all columns but `message_id`."""
+        return schema_ddl(name for name in COLUMNS if name != "message_id")
 
     def reader(self, schema: StructType) -> DataSourceReader:
         """Return a reader. Raises `OptionError`."""
@@ -77,9 +78,10 @@ class SpillSource(DataSource):
         if unknown:
             raise OptionError(f"schema: unknown columns {', '.join(sorted(unknown))}: choose from {', '.join(COLUMNS)}")
         location = SpillLocation.of(self.options)
-        plan = self.options.get("plan")
-        plans = [parse_plan(plan)] if plan else load_plans(location, self.options.get("owner"))
-        return SpillReader(location, schema.names, plans)
+        if text := self.options.get("plan"):
+            plan = parse_plan(text)
+            return SpillReader(location, schema.names, [SpillPartition(plan.owner, part) for part in plan.inputs])
+        return SpillReader(location, schema.names, _list_streams(location, self.options.get("owner")))
 
     def writer(self, schema: StructType, overwrite: bool) -> DataSourceArrowWriter:
         """Return a writer. Raises `OptionError`."""
@@ -92,12 +94,32 @@ class SpillSource(DataSource):
         return SpillWriter(SpillLocation.of(self.options), plan, rotate)
 
 
+class Listing(NamedTuple):
+    """Tells the streams that a backlog had when it was listed from those that were created later."""
+
+    last_segment: int
+    last_time: int
+    """The latest time at which a listed stream was opened or appended to, in milliseconds since the epoch."""
+
+    @classmethod
+    def of(cls, streams: Sequence[Input]) -> Self:
+        """Describe all streams of one backlog."""
+        appended = (int(part.last.partition(b"-")[0]) for part in streams if part.last)
+        return cls(max(part.segment for part in streams), max([*appended, *(part.opened for part in streams)]))
+
+    def has_moved(self, metadata: SpoolMetadata) -> bool:
+        """Return whether a compaction or a split has moved listed entries to a new stream, which gets their time."""
+        return any(each.id > self.last_segment and each.opened <= self.last_time for each in metadata.segments())
+
+
 @dataclass(frozen=True)
 class SpillPartition(InputPartition):
     """A Spark partition that reads one segment (Redis stream) of a backlog."""
 
     owner: str
     part: Input
+    listing: Listing | None = None
+    """The backlog's state when its streams were listed, or None for a stream of a compaction plan."""
 
 
 @dataclass
@@ -114,59 +136,51 @@ class StagedStreams(WriterCommitMessage):
 
 
 class SpillReader(DataSourceReader):
-    """Reads the backlog entries in the Redis streams that the given compaction plans list.
+    """Reads the backlog entries in the given Redis streams.
 
-    Entries that the service has delivered or dropped since the plans were made are omitted.
+    Entries that the service has delivered or dropped since the streams were listed are omitted.
     """
 
-    def __init__(self, location: SpillLocation, columns: Sequence[str], plans: Sequence[Plan]) -> None:
+    def __init__(self, location: SpillLocation, columns: Sequence[str], partitions: Sequence[SpillPartition]) -> None:
         self._location = location
         self._columns = columns
-        self._plans = plans
+        self._partitions = partitions
 
     def partitions(self) -> Sequence[InputPartition]:
-        """Return one partition for each Redis stream of the backlogs, oldest first.
-
-        This also warns if message IDs are missing. The warning is logged here because users see the driver's log.
-        """
-        if self._location.service == ARTICLE_SERVICE and "message_id" in self._columns:
-            self._warn_of_omitted_ids()
-        return [SpillPartition(plan.owner, part) for plan in self._plans for part in plan.inputs]
+        """Return one partition for each Redis stream of the backlogs, oldest first."""
+        return self._partitions
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of a partition. Raises `SpillError`."""
+        """Yield the rows of a partition. Raises `SpillError`, `OptionError` or `BusyError`."""
         if not isinstance(partition, SpillPartition):
             # Spark passes a placeholder when there are no partitions.
             return
-        part = partition.part
-        origin = SegmentOrigin(partition.owner, part.kind.value, part.segment)
+        owner, part, listing = partition.owner, partition.part, partition.listing
+        origin = SegmentOrigin(owner, part.kind.value, part.segment)
         with self._location.connect() as compactor:
-            for batch in compactor.entries(part, READ_BATCH):
+            read = partial(compactor.waiting_entries, owner) if listing else compactor.entries
+            for batch in read(part, READ_BATCH):
+                self._check_message_ids(owner, batch.entries)
                 yield EntryColumns(origin, batch.ids, batch.entries).batch(self._columns)
                 origin = origin._replace(position=origin.position + len(batch.ids))
+            if listing and origin.position < part.entries and listing.has_moved(compactor.metadata(owner)):
+                raise BusyError(f"the backlog {owner} was compacted after it was listed: load the DataFrame again")
 
-    def _warn_of_omitted_ids(self) -> None:
-        packed = [(plan.label or plan.owner, part) for plan in self._plans for part in plan.inputs if part.packed]
-        if not packed:
-            return
-        with self._location.connect() as compactor:
-            for name, part in packed:
-                first = next(compactor.entries(part, READ_BATCH), None)
-                if first and not all(map(message_id, first.entries)):
-                    log.warning(
-                        "%s: message_id is null for packed entries; to read it, compact with keepMessageIds", name
-                    )
-                    return
+    def _check_message_ids(self, owner: str, entries: Sequence[bytes]) -> None:
+        is_wanted = self._location.service == ARTICLE_SERVICE and "message_id" in self._columns
+        if is_wanted and any(entry.startswith(OMITTED, HEADER.itemsize) for entry in entries):
+            raise OptionError(
+                f"the backlog {owner} was packed without its message IDs: omit message_id from the schema, "
+                "and set keepMessageIds in the Compaction to keep those of later articles"
+            )
 
 
-def load_plans(location: SpillLocation, owner: str | None) -> list[Plan]:
-    """List the Redis streams that can be read in the backlog `owner`, or in every backlog if `owner` is None.
-
-    Streams that the service is appending to or delivering are left out. The result has one `Plan` per backlog. Raises
-    `SpillError`.
-    """
+def _list_streams(location: SpillLocation, owner: str | None) -> list[SpillPartition]:
+    """Return a partition for each Redis stream of the backlog `owner`, or of every backlog. Raises `SpillError`."""
     with location.connect() as compactor:
-        return [compactor.plan(name) for name in (compactor.owners() if owner is None else [owner])]
+        backlogs = {name: compactor.streams(name) for name in (compactor.owners() if owner is None else [owner])}
+    listings = {name: Listing.of(streams) for name, streams in backlogs.items() if streams}
+    return [SpillPartition(name, part, listing) for name, listing in listings.items() for part in backlogs[name]]
 
 
 class SpillWriter(DataSourceArrowWriter):

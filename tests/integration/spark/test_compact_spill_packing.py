@@ -4,9 +4,13 @@ import asyncio
 import time
 
 import pytest
+from pyspark.errors import PySparkException
+from pyspark.sql.datasource import CaseInsensitiveDict
+from pyspark.sql.types import StructType
 
 from forebay.outfeed.token import HEADER_BYTES
 from forebay.spill import EntryLayout, Kind
+from forebay_spark.errors import BusyError
 from forebay_spark.sources.spill import SpillSource
 from integration.spill.conftest import connect, drain
 from support.conduit.readings import readings
@@ -58,14 +62,58 @@ async def test_tasks_share_one_large_segment_and_later_apply_a_limit_to_its_bloc
     assert await drain(spool, 500) == ENTRIES[COUNT // 2 :]
 
 
-@pytest.mark.parametrize(("options", "message_ids"), [((), 0), (("--keep-message-ids",), COUNT - 5)])
-async def test_data_source_reads_packed_entries(spark, valkey, spool, options, message_ids):
+@pytest.mark.parametrize("options", [(), ("--keep-message-ids",)])
+async def test_data_source_reads_packed_entries_and_their_message_ids_only_if_they_are_kept(
+    spark, valkey, spool, options
+):
     await compact(spark, valkey, spool, *options)
     await spool.trim(len, 5)
     spark.dataSource.register(SpillSource)
-    rows = spark.read.format("forebay.spill").options(url=valkey.url, service=SERVICE, uid=UID).load()
-    summary = rows.selectExpr("count(*)", "min(seq)", "max(arrival)", "count(message_id)")
-    assert tuple(await asyncio.to_thread(summary.first)) == (COUNT - 5, 5, NOW + COUNT - 1, message_ids)
+    source = spark.read.format("forebay.spill").options(url=valkey.url, service=SERVICE, uid=UID)
+    rows = source.load()
+    assert "message_id" not in rows.columns
+    summary = rows.selectExpr("count(*)", "min(seq)", "max(arrival)")
+    assert tuple(await asyncio.to_thread(summary.first)) == (COUNT - 5, 5, NOW + COUNT - 1)
+
+    named = source.schema("message_id binary").load().where("message_id is not null")
+    if options:
+        assert await asyncio.to_thread(named.count) == COUNT - 5
+    else:
+        with pytest.raises(PySparkException, match="omit message_id from the schema, and set keepMessageIds"):
+            await asyncio.to_thread(named.count)
+
+
+def list_streams(valkey):
+    """Return a function that reads the column `seq` of the streams that the backlog has now."""
+    source = SpillSource(CaseInsensitiveDict(url=valkey.url, service=SERVICE, uid=UID))
+    reader = source.reader(StructType().add("seq", "long"))
+    return lambda: [seq for part in reader.partitions() for rows in reader.read(part) for seq in rows[0].to_pylist()]
+
+
+async def deliver(spool, count):
+    assert (await spool.promote(0)).done
+    spool.ack([entry.id for entry in (await spool.read(count))[:count]])
+    await spool.checkpoint()
+
+
+async def test_data_source_reads_the_open_stream_and_follows_it_when_its_delivery_begins(valkey, spool):
+    read = list_streams(valkey)
+    assert read() == list(range(COUNT))
+    await deliver(spool, 10)
+    assert read() == list(range(10, COUNT))
+    await spool.append(Kind.DEFERRED, ENTRIES[:2])
+    assert list_streams(valkey)() == [*range(10, COUNT), 0, 1]
+
+
+async def test_data_source_fails_if_a_listed_stream_was_packed_and_omits_delivered_entries_of_a_block(
+    spark, valkey, spool
+):
+    read = list_streams(valkey)
+    await compact(spark, valkey, spool)
+    with pytest.raises(BusyError, match="load the DataFrame again"):
+        read()
+    await deliver(spool, 10)
+    assert list_streams(valkey)() == list(range(10, COUNT))
 
 
 async def test_a_subscription_is_packed_and_reported_beside_a_spool(spark, valkey, spool):

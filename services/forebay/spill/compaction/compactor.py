@@ -19,6 +19,7 @@ import json
 import math
 import secrets
 import time
+from bisect import bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain
@@ -204,6 +205,38 @@ class Compactor:
             header_bytes=metadata.header_bytes,
         )
 
+    def streams(self, owner: str) -> list[Input]:
+        """Describe all Redis streams with waiting entries of one queue, for `waiting_entries`.
+
+        Unlike a plan, this includes the streams that the service is appending to or delivering.
+        """
+        keys = self._keys(owner)
+        metadata = self._metadata(keys)
+        return [self._input(keys, segment, is_resend=segment is metadata.resend) for segment in metadata.segments()]
+
+    def waiting_entries(self, owner: str, item: Input, count: int) -> Iterator[Batch]:
+        """Yield the entries of one of `streams` that are still in that stream, and are not acknowledged.
+
+        The service renames a stream when it begins to deliver it, so reading then continues under the new name.
+        """
+        keys, stream, after = self._keys(owner), "", b"0-0"
+        while True:
+            metadata = self._metadata(keys)
+            segment = next((each for each in metadata.segments() if each.id == item.segment), None)
+            if segment is None:
+                return
+            current = self._input(keys, segment, is_resend=segment is metadata.resend)
+            if current.stream == stream:
+                return
+            stream = current.stream
+            if segment is metadata.resend and metadata.checkpoint:
+                after = max(after, metadata.checkpoint, key=_id_order)
+            for ids, entries in self.entries(current, count, after, item.last or None):
+                start = bisect_right(ids, _id_order(after), key=_id_order)  # a block can begin with earlier entries
+                if start < len(ids):
+                    after = ids[-1]
+                    yield Batch(ids[start:], entries[start:])
+
     def reader(self, owner: str) -> str:
         """Return the ID of the service's current lease on a queue, if that service can read compressed entries.
 
@@ -213,8 +246,8 @@ class Compactor:
         lease: bytes | None = self._client.run_script(scripts.READER.call([keys.meta, keys.temporary("clock", 0)]))
         return lease.decode() if lease else ""
 
-    def _input(self, keys: OwnerKeys, segment: Segment) -> Input:
-        stream = keys.stream(segment.kind, segment.id)
+    def _input(self, keys: OwnerKeys, segment: Segment, *, is_resend: bool = False) -> Input:
+        stream = keys.resend if is_resend else keys.stream(segment.kind, segment.id)
         item = Input(segment.kind, segment.id, stream, segment.entries, segment.bytes, segment.opened, b"", b"")
         if segment.packing:
             return item._replace(stored=segment.packing.stored, removed=str(segment.packing.removed))
@@ -413,6 +446,10 @@ class Compactor:
 
     def _keys(self, owner: str) -> OwnerKeys:
         return OwnerKeys(self._service, self._uid, owner)
+
+
+def _id_order(entry_id: bytes) -> list[int]:
+    return list(map(int, entry_id.split(b"-")))
 
 
 def _streams(keys: OwnerKeys, plan: Plan, staged: Sequence[Output], last: int) -> list[str]:
