@@ -220,7 +220,9 @@ def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> 
             problem = f"{percent}% of the latest rows of {subject} do not fit the schema"
             return ConditionState(TRUE, "SchemaMismatch", f"{problem}; {remedy}")
     if rejected := figures.get("rowsRejected"):
-        problem = f"the table's constraints rejected {Count(rejected, 'row')}, now in its _forebay/QUEUE/rejected"
+        problem = (
+            f"the table's constraints rejected {Count(rejected, 'row')}, now in its _delta_log/.forebay/QUEUE/rejected"
+        )
         return ConditionState(TRUE, "RowsRejected", f"{problem}; let the constraints admit null")
     return None
 

@@ -149,7 +149,7 @@ def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
         if queue.get("misfitPercent", 0) >= HIGH_MISFIT_PERCENT:
             yield f"{queue['queue']}: many of the latest rows do not fit the schema; see the column body_error"
     if progress.get("figures", {}).get("rowsRejected"):
-        yield "rows that violate the table's constraints are kept in its _forebay/QUEUE/rejected"
+        yield "rows that violate the table's constraints are kept in its _delta_log/.forebay/QUEUE/rejected"
     if "error" in progress:
         yield progress["error"]
 

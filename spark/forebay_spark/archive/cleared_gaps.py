@@ -9,6 +9,7 @@ from hashlib import sha256
 
 from forebay_spark.archive.gaps import Gap
 from forebay_spark.archive.progress import Progress, QueueLayout
+from forebay_spark.archive.protected_files import read_either, write_copy
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
 
@@ -27,7 +28,7 @@ class ClearedGaps:
         """Return the number of the last gap (record of missing messages) that the user has cleared, or 0."""
         file = self._file(progress)
         try:
-            return int(self._storage.read(file)) if progress.gaps else 0
+            return int(read_either(self._storage, self._layout.root, file)) if progress.gaps else 0
         except FileNotFoundError:
             return 0
         except ValueError:  # reporting a gap again is safer than stopping the archive
@@ -44,7 +45,9 @@ class ClearedGaps:
         With `until`, clear only the gaps that were found up to that time.
         """
         if numbers := [gap.number for gap in self.remaining(progress) if until is None or gap.found_at <= until]:
-            self._storage.write(self._file(progress), b"%d\n" % max(numbers))
+            file, data = self._file(progress), b"%d\n" % max(numbers)
+            self._storage.write(file, data)
+            write_copy(self._storage, self._layout.root, file, data)
 
     def _file(self, progress: Progress) -> Location:
         """Return the file that records which reports of missing messages (gaps) the user has cleared.
@@ -53,4 +56,4 @@ class ClearedGaps:
         reads the queue. That name stays the same when the Store is renamed or the archive is converted to a Delta
         table.
         """
-        return self._layout.work / "cleared" / sha256(progress.claim.encode()).hexdigest()[:16]
+        return self._layout.cleared / sha256(progress.claim.encode()).hexdigest()[:16]

@@ -20,6 +20,7 @@ from forebay_spark.archive.schemas.changes import apply_options
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import table_files
+from forebay_spark.archive.upgrades import protect_files
 from forebay_spark.errors import BusyError, OptionError
 
 
@@ -35,6 +36,7 @@ def convert_archive(destination: Destination) -> dict[str, int]:
     log = DeltaLog(destination)
     apply_options(destination, log, TableOptions(), ())
     with log.latest() as table:
+        protect_files(destination.storage, destination.root, table)
         files = table_files(table, destination.root)
     rows = sum(file.rows or 0 for file in files)
     return {"queues": len({file.queue for file in files}), "files": len(files), "rows": rows}
@@ -58,7 +60,7 @@ def _convert(destination: Destination) -> None:
         for layout, ledger in zip(layouts, ledgers, strict=True):
             ledger.commit(replace(ledger.progress, converted=True))
             progress = replace(ledger.progress, converted=False, revision="")
-            transactions.append(write_record(storage, layout, 0, {DEFAULT_STORE: progress}))
+            transactions.append(write_record(storage, layout, 0, {DEFAULT_STORE: progress}, with_copy=False))
         if parquet_queues(storage, root) != [layout.queue for layout in layouts]:
             raise BusyError(f"an archive job has added a queue to {root}: stop it, and run convert-archive again")
         optional = {name for _, names in actions for name in names}

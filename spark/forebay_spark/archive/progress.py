@@ -23,6 +23,7 @@ WORK = "_forebay"
 
 It starts with an underscore so that Parquet readers skip it.
 """
+LOG = "_delta_log"
 QUEUE_PREFIX = "queue="
 DATE_PREFIX = "date="
 CONVERTED = "delta"
@@ -66,7 +67,7 @@ class QueueLayout:
 
     @property
     def work(self) -> Location:
-        """The queue's working directory, with its progress records, staged files, rejected rows and lock."""
+        """The queue's working directory, with its progress records, staged files and lock."""
         return self.root / WORK / self.queue
 
     @property
@@ -89,8 +90,16 @@ class QueueLayout:
 
     @property
     def rejected(self) -> Location:
-        """Directory for the rows that were kept out of the Delta table because they violate its constraints."""
-        return self.work / "rejected"
+        """Directory for the rows that were kept out of the Delta table because they violate its constraints.
+
+        It is in the log's directory, which no vacuum touches. See `protected_files`.
+        """
+        return self.root / LOG / ".forebay" / self.queue / "rejected"
+
+    @property
+    def cleared(self) -> Location:
+        """Directory of the files that record which gaps the user has cleared."""
+        return self.work / "cleared"
 
 
 class Move(NamedTuple):

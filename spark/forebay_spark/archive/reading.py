@@ -27,6 +27,7 @@ from forebay_spark.archive.progress import (
     parquet_queues,
     read_progress,
 )
+from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.table import TableFile, event_time, is_table, open_table, table_files, table_schema
 from forebay_spark.connector.schema import (
     DEAD_LETTER,
@@ -253,7 +254,7 @@ def _select_from_table(
 
     table = open_table(root, spark)
     listed, by_receipt = table_files(table, root), not event_time(table)
-    check_queues(root, queues, {*storage.directories(root / WORK), *(file.queue for file in listed)})
+    check_queues(root, queues, {*table_queues(storage, root), *(file.queue for file in listed)})
     optional = [field.name for field in optional_fields(table_schema(table)).values()]
     fields = StructType.fromJson(json.loads(table.schema().to_json()))
     schema = StructType([field for field in fields if field.name not in optional])

@@ -7,6 +7,7 @@ import secrets
 from contextlib import suppress
 from hashlib import sha256
 
+from forebay_spark.archive.protected_files import read_either, write_copy
 from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage, UnfencedError
@@ -23,7 +24,7 @@ def read_marks(storage: Storage, root: Location) -> ReplayMarks:
     If the archive has no key, the object signs and recognizes nothing. Raises `OSError`.
     """
     try:
-        return ReplayMarks(sha256(storage.read(root / _KEY)).digest())
+        return ReplayMarks(sha256(read_either(storage, root, root / _KEY)).digest())
     except FileNotFoundError:
         return ReplayMarks()
 
@@ -41,4 +42,5 @@ def ensure_marks(storage: Storage, root: Location) -> ReplayMarks:
             storage.replace(root / _KEY, key, None)
     except UnfencedError:
         storage.write(root / _KEY, key)
+    write_copy(storage, root, root / _KEY, storage.read(root / _KEY))
     return read_marks(storage, root)

@@ -15,6 +15,7 @@ from forebay.runtime.object_storage.client import request_seconds
 from forebay.runtime.object_storage.errors import delta_problem
 from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA, nullable
 from forebay_spark.archive.delta.protocol import check_readable
+from forebay_spark.archive.progress import LOG as LOG
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage, delta_location
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
     from deltalake import DeltaTable, Schema
     from pyspark.sql import SparkSession
 
-LOG = "_delta_log"
 COMMIT_NAME = re.compile(r"\d{20}\.json")
 SCHEMA_PROPERTY = "forebay.schema"
 EVENT_TIME_PROPERTY = "forebay.eventTime"

@@ -3,18 +3,27 @@
 Readers cannot write, so they also accept each form as it was stored.
 """
 
+from contextlib import suppress
 from dataclasses import replace
 
 from deltalake import DeltaTable
 
 from forebay_spark.archive.delta.log import Change, DeltaLog
-from forebay_spark.archive.delta.records import EXAMINED, lasting_transaction, recorded_queue
-from forebay_spark.archive.files import open_parquet
+from forebay_spark.archive.delta.records import (
+    EXAMINED,
+    lasting_transaction,
+    record_file,
+    record_number,
+    recorded_queue,
+)
+from forebay_spark.archive.files import UNIQUE_NAME, open_parquet
 from forebay_spark.archive.parts import PART_NAME
 from forebay_spark.archive.progress import QUEUE_PREFIX, Progress, QueueLayout, read_progress
+from forebay_spark.archive.protected_files import copy_of, table_queues
+from forebay_spark.archive.replay_key import REPLAYS
 from forebay_spark.archive.table import TableFile
 from forebay_spark.runtime.locations import Location
-from forebay_spark.storage import ArrowFiles, Storage
+from forebay_spark.storage import ArrowFiles, ConflictError, Storage
 
 
 def renew_positions(log: DeltaLog, files: ArrowFiles, checkpoint: Location) -> None:
@@ -42,6 +51,35 @@ def _expiring_applications(files: ArrowFiles, checkpoint: Location) -> list[str]
         return []
     untimed = (row["txn"]["appId"] for row in transactions if row["txn"].get("lastUpdated") is None)
     return [name for name in untimed if recorded_queue(name) or name == EXAMINED]
+
+
+def protect_files(storage: Storage, root: Location, table: DeltaTable) -> None:
+    """Protect the files that releases before 0.12.0, or a Parquet archive, have left where a vacuum can delete them.
+
+    Raises `OSError`.
+    """
+    files = [file.location for file in storage.files(root / REPLAYS)]
+    for queue in table_queues(storage, root):
+        layout = QueueLayout(root, queue)
+        move_rejected_rows(storage, layout)
+        files.append(record_file(layout, record_number(table, queue)))
+        files += (file.location for file in storage.files(layout.cleared))
+    for file in files:
+        if storage.version(copy := copy_of(root, file)) is None:
+            with suppress(FileNotFoundError, ConflictError):
+                storage.replace(copy, storage.read(file), None)
+
+
+def move_rejected_rows(storage: Storage, layout: QueueLayout) -> None:
+    """Move the rejected rows that releases before 0.12.0 have written to their protected place. Raises `OSError`."""
+    for file in (each.location for each in storage.files(layout.work / "rejected")):
+        if UNIQUE_NAME.fullmatch(file.name):
+            target = layout.rejected / file.name
+            try:
+                storage.move_if_unchanged(file, target, None)
+            except FileNotFoundError, ConflictError:  # another run has moved it, or was killed after its copy
+                if storage.exists(target):
+                    storage.delete(file)
 
 
 def has_invalid_uri(file: TableFile) -> bool:

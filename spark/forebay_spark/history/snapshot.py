@@ -13,6 +13,7 @@ from forebay.runtime.object_storage.clouds import local_options
 from forebay_spark.archive.delta.records import Record, read_record, record_number
 from forebay_spark.archive.frontiers import Frontier, read_frontiers
 from forebay_spark.archive.progress import WORK, QueueLayout
+from forebay_spark.archive.protected_files import protected
 from forebay_spark.archive.replay_key import read_marks
 from forebay_spark.archive.table import check_table, commit_file, delta_errors, table_files, table_schema
 from forebay_spark.connector.ranges import overlap
@@ -130,7 +131,10 @@ class Snapshot:
         This works only on the Spark driver.
         """
         root = self.access.root
-        return {*self._files().queues(), *self._storage.prefixes(root / WORK)}
+        # A new queue appears in both directories, so the protected one is needed only once.
+        self._queues.update(() if self._queues else self._storage.prefixes(protected(root, root / WORK)))
+        self._queues.update(self._storage.prefixes(root / WORK))
+        return {*self._files().queues(), *self._queues}
 
     def record(self, queue: str) -> Record:
         """Return how far a queue is archived, for each Store that has a queue of this name.
@@ -176,6 +180,7 @@ class Snapshot:
             self.table = DeltaTable(access.uri, storage_options=options)
         check_table(self.table, access.root)
         self.access = access
+        self._queues: set[str] = set()
         self.reader = PieceReader(access.files)
         self._file_system = access.files.open()
         self._commit = self._find_commit(self.table.version())

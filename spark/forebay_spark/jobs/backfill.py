@@ -20,7 +20,7 @@ from forebay_spark.archive.delta.properties import is_append_only
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.job.arguments import body_schema
 from forebay_spark.archive.maintenance.repair import repair_statistics
-from forebay_spark.archive.progress import WORK
+from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.reading import check_queues
 from forebay_spark.archive.schemas.backfill import Backfill
 from forebay_spark.archive.schemas.changes import apply_options
@@ -60,7 +60,7 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
     root = destination.root
     if not has_commits(destination):
         raise OptionError(f"{root} is not a Delta table: check --output, or run convert-archive first")
-    known = destination.storage.directories(root / WORK)
+    known = table_queues(destination.storage, root)
     check_queues(root, options.queue, known)
     destination.storage.check_fencing(root)
     log = DeltaLog(destination)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from forebay_spark.archive.cleared_gaps import ClearedGaps
 from forebay_spark.archive.delta.records import read_record, record_number
 from forebay_spark.archive.progress import WORK, Progress, QueueLayout, parquet_queues, read_progress
+from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import is_table, open_table
 from forebay_spark.errors import OptionError
@@ -51,7 +52,7 @@ def _sources(
     """Yield (file layout, Store name, progress record) for each queue of each Store in an archive."""
     if is_table(storage, root):
         table = open_table(root, spark)
-        for queue in storage.directories(root / WORK):
+        for queue in table_queues(storage, root):
             layout = QueueLayout(root, queue)
             record = read_record(storage, layout, record_number(table, queue))
             yield from ((layout, store, progress) for store, progress in record.items())

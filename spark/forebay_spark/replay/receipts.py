@@ -11,6 +11,7 @@ from hashlib import sha256
 
 from forebay.api.replay_job import ONCE_PREFIX
 from forebay.runtime import ForebayError
+from forebay_spark.archive.protected_files import copy_of, write_copy
 from forebay_spark.archive.replay_key import REPLAYS
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
@@ -23,13 +24,14 @@ class Receipt:
 
     def __init__(self, storage: Storage, root: Location, run_id: str) -> None:
         self._storage = storage
+        self._root = root
         self._run_id = run_id
         self._is_wanted = run_id.startswith(ONCE_PREFIX)
         self._file = root / REPLAYS / f"{sha256(run_id.encode()).hexdigest()[:32]}.json"
 
     def exists(self) -> bool:
         """Return whether a replay with this run ID is already recorded as complete. Raises `OSError`."""
-        return self._is_wanted and self._storage.exists(self._file)
+        return self._is_wanted and any(map(self._storage.exists, (self._file, copy_of(self._root, self._file))))
 
     def write(self, rows: int) -> None:
         """Write the file that records the replay as complete, if this replay uses one.
@@ -38,8 +40,10 @@ class Receipt:
         """
         if self._is_wanted:
             fields = {"runId": self._run_id, "completedAt": datetime.now(UTC).isoformat(), "rows": rows}
+            data = json.dumps(fields).encode() + b"\n"
             try:
-                self._storage.write(self._file, json.dumps(fields).encode() + b"\n")
+                self._storage.write(self._file, data)
+                write_copy(self._storage, self._root, self._file, data)
             except (ForebayError, OSError) as error:
                 log.warning(
                     "only the Store deduplicates a repetition, because %s was not written: %s", self._file, error

@@ -65,7 +65,7 @@ async def while_running(job, check):
 def test_the_delayed_commit_of_a_killed_run_is_refused(store, s3_server, bucket, start, kind):
     def is_commit(requests):
         written = [request for request in requests if request.startswith("PUT ")]
-        commits = requests[-1] in written[-1:] and ("_delta_log" in requests[-1] or "progress.json" in requests[-1])
+        commits = requests[-1] in written[-1:] and ("_delta_log/0" in requests[-1] or "progress.json" in requests[-1])
         return commits and any("/lake/queue" in request for request in written)
 
     queue, lake = store.new_queue(), f"{bucket}/lake"

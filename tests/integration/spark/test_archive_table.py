@@ -211,7 +211,7 @@ def test_a_table_that_has_lost_its_log_is_not_taken_for_a_parquet_archive(store,
 
 def test_a_running_job_removes_nothing_once_its_tables_log_is_deleted(store, queue, archive, lake):
     def delete_log(tasks):
-        for file in (lake / "_delta_log").iterdir():
+        for file in (lake / "_delta_log").glob("[!.]*"):
             file.unlink()
         return run_here(tasks)
 

@@ -161,7 +161,7 @@ def leave_old_progress(table):
 
 
 DAMAGE = {
-    "missing record": (DELTA, remove("_forebay/*/positions/*"), DELTA),
+    "missing record": (DELTA, remove("**/positions/*"), DELTA),
     "damaged record": (DELTA, overwrite("_forebay/*/positions/*"), DELTA),
     "missing progress": (PARQUET, remove("_forebay/*/progress.json"), PARQUET),
     "damaged progress": (PARQUET, overwrite("_forebay/*/progress.json"), PARQUET),

@@ -22,8 +22,10 @@ from forebay_spark.errors import OptionError, SparkCancelledError
 from forebay_spark.runtime.locations import Location
 from support.common.environment import CHECKOUT
 from support.spark.archive_files import row, write_rows
-from support.spark.archives import committed_files, run_archive
-from support.spark.jobs import cancelled_jobs
+from support.spark.archives import committed_files, replay_marks, run_archive
+from support.spark.jobs import cancelled_jobs, run_job
+from support.spark.shared_tables import vacuum_like_trino
+from support.spark.table_streams import TableQuery
 from support.spark.tables import before_first_commit
 
 pytestmark = pytest.mark.slow
@@ -130,7 +132,7 @@ def test_rows_that_no_null_can_make_valid_are_kept_beside_the_table(spark, table
 
     assert table.archive(spark=spark)["rowsRejected"] == 2
 
-    rejected = pq.read_table(table.path / "_forebay" / table.queue / "rejected")
+    rejected = pq.read_table(table.path / "_delta_log/.forebay" / table.queue / "rejected")
     assert rejected["body"].to_pylist() == [b'{"n": 1, "total": -5}', b'{"total": 5}']
     [failure] = table.backfill("--schema", "n INT, total INT FROM other", "--allow-nulls", spark=spark).failures
     assert "violates the constraint positive" in failure
@@ -264,3 +266,22 @@ def test_java_parses_the_logged_paths_of_a_virtual_host_and_spark_reads_both_spe
     assert resolved.toString() == str(files[1].location)
     found = read_archive(spark, str(tmp_path)).select("queue", "position").collect()
     assert sorted(map(tuple, found)) == [("shop::history", 0), ("shop::history", 1)]
+
+
+@pytest.mark.parametrize("is_converted", [False, True])
+def test_quiet_queue_is_archived_and_streamed_after_a_vacuum_by_trinos_rule(table, is_converted):
+    table.publish(1)
+    if is_converted:
+        assert not run_archive(*table.source, "--output", table.path, "--format", "parquet").failures
+        run_job(None, "convert-archive", "--output", table.path)
+    else:
+        with patch("forebay_spark.archive.delta.archive.DeltaArchive.maintain"):  # a job that is killed before that
+            table.archive()
+    marks = replay_marks(table.path)
+    vacuum_like_trino(table.path)
+
+    query = TableQuery(table.path)
+    assert len(query.rows(query.plan())) == 1
+    table.publish(2)
+    table.archive()
+    assert (table.rows("body"), replay_marks(table.path).key) == ([(b"1",), (b"2",)], marks.key)

@@ -511,7 +511,7 @@ def test_running_query_continues_on_s3_once_the_log_is_cleaned(store, bucket, st
     add(table, 2)
     log = Destination.open(root := Location.parse(bucket), None).storage.files(root / "_delta_log")
     latest = f"{table.delta.version():020}"
-    assert [file.location.name for file in log] == [
+    assert [file.location.name for file in log if file.location.parent.name == "_delta_log"] == [
         f"{latest}.checkpoint.parquet",
         f"{latest}.json",
         "_last_checkpoint",

@@ -85,3 +85,15 @@ def check_jobs_continue(table):
     expired = {file.name[:20] for file in log if file.stat().st_mtime < time.time() - DAY}
     assert len(expired) <= 1, log  # the state at the start of the retention
     assert not [file for file in log if b'"DELETE"' in file.read_bytes()]
+
+
+def vacuum_like_trino(path):
+    """Imitate Trino's vacuum of a table that is older than its retention, and leave no empty directory, as on S3."""
+    used = {Path(file.path) for file in committed_files(path)}
+    for each in sorted(path.rglob("*"), reverse=True):
+        if each.is_relative_to(path / "_delta_log") or each in used:
+            continue
+        if each.is_file():
+            each.unlink()
+        elif not any(each.iterdir()):
+            each.rmdir()

@@ -13,7 +13,8 @@ from forebay_spark.archive.delta.log import DeltaLog, create_table
 from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.gaps import Gap
 from forebay_spark.archive.maintenance.housekeeping import Maintenance
-from forebay_spark.archive.progress import WORK, Progress, parquet_queues
+from forebay_spark.archive.progress import Progress, parquet_queues
+from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.schemas.changes import apply_options
 from forebay_spark.archive.schemas.history import BodySchema
 from forebay_spark.archive.schemas.rows import TableRows
@@ -50,7 +51,7 @@ class DeltaArchive:
         self._commits.audit.run(thorough=True)
         self._ledgers: dict[Source, DeltaLedger] = {}
         with self._log.latest() as table:
-            settings = options.settings(table, queues, storage.directories(root / WORK))
+            settings = options.settings(table, queues, table_queues(storage, root))
         for queue, rules in settings.rules.items():
             destination.check_rules(rules)
             _note_differences(queue, options.schema, rules)
@@ -132,7 +133,8 @@ def has_commits(destination: Destination) -> bool:
     if not is_table(storage, destination.root):
         return False
     return storage.exists(log / f"{0:020}.json") or any(
-        file.location.name.endswith((".json", ".parquet")) for file in storage.files(log)
+        file.location.parent == log and file.location.name.endswith((".json", ".parquet"))
+        for file in storage.files(log)
     )
 
 

@@ -31,7 +31,8 @@ from forebay_spark.archive.delta.records import EXAMINED, Records, lasting_trans
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.deletion import TableDeletion
 from forebay_spark.archive.gaps import Cause, Gap, append_gap
-from forebay_spark.archive.progress import WORK, QueueLayout
+from forebay_spark.archive.progress import QueueLayout
+from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.table import commit_file, read_entries
 
 log = logging.getLogger(__name__)
@@ -114,8 +115,8 @@ class Audit:
             entries, lost = commit.repeat(table, records)
             gaps[:] = self._add_gaps(records, lost, Cause.COMMIT_OVERWRITTEN, copy.version)
             if commit.is_change_lost:
-                queues = self._storage.directories(self._root / WORK)
-                subject = [LostRows(queue, "", "", 0, ()) for queue in sorted(queues) if records[queue]][:1]
+                queues = table_queues(self._storage, self._root)
+                subject = [LostRows(queue, "", "", 0, ()) for queue in queues if records[queue]][:1]
                 gaps.extend(self._add_gaps(records, subject, Cause.CHANGE_LOST, copy.version))
             entries += append_entries((), records.write())
             return Revision(entries, commit.condition) if entries else None
@@ -159,9 +160,9 @@ class Audit:
             if (store := rows.store_in(record)) is None:  # the table's owner inserted these rows, not a job
                 continue
             progress = record[store]
-            if any(
-                (gap.cause, gap.version, gap.incarnation) == (cause, version, rows.incarnation) for gap in progress.gaps
-            ):
+            recorded = {gap.incarnation for gap in progress.gaps if (gap.cause, gap.version) == (cause, version)}
+            # Once a vacuum has deleted the files, the same loss can no longer be counted.
+            if rows.incarnation in recorded or (recorded and not rows.messages):
                 continue
             gap = Gap(now, rows.messages, rows.incarnation, rows.positions, cause=cause, version=version)
             cleared = ClearedGaps(self._storage, QueueLayout(self._root, rows.queue)).last(progress)

@@ -15,6 +15,7 @@ from collections.abc import Iterable, Mapping
 from deltalake import DeltaTable, Transaction
 
 from forebay_spark.archive.progress import START_ELSEWHERE, ArchiveError, Progress, QueueLayout
+from forebay_spark.archive.protected_files import copy_of, read_either
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
 
@@ -32,14 +33,19 @@ def record_number(table: DeltaTable, queue: str) -> int:
     return table.transaction_version(_application_id(queue)) or 0
 
 
+def record_file(layout: QueueLayout, number: int) -> Location:
+    """Return the location of a numbered file that records how far a queue is archived."""
+    return layout.positions / f"{number}.json"
+
+
 def read_record(storage: Storage, layout: QueueLayout, number: int) -> dict[str, Progress]:
     """Read the numbered file that records how far a queue is archived, and return its contents by Store.
 
     Raises `ArchiveError` or `OSError`.
     """
-    file = layout.positions / f"{number}.json"
+    file = record_file(layout, number)
     try:
-        stores = json.loads(storage.read(file))["stores"] if number else {}
+        stores = json.loads(read_either(storage, layout.root, file))["stores"] if number else {}
         return {store: Progress.from_json(fields) for store, fields in stores.items()}
     except (FileNotFoundError, ValueError, KeyError, TypeError, AttributeError) as error:
         problem = "it is missing" if isinstance(error, FileNotFoundError) else error
@@ -48,15 +54,21 @@ def read_record(storage: Storage, layout: QueueLayout, number: int) -> dict[str,
         ) from None
 
 
-def write_record(storage: Storage, layout: QueueLayout, previous: int, record: Record) -> Transaction:
+def write_record(
+    storage: Storage, layout: QueueLayout, previous: int, record: Record, *, with_copy: bool = True
+) -> Transaction:
     """Write how far a queue has been archived to a new numbered file.
 
     Return the Delta transaction that holds the file's number. The file takes effect when that transaction is committed.
+    `with_copy` also writes its protected copy, which makes the archive look like a Delta table.
     """
     # While the clock is behind, the number after `previous` can belong to an attempt that was never committed.
     number = max(previous, time.time_ns() // 1000) + 1 + secrets.randbelow(1_000_000)
     data = json.dumps({"stores": {store: progress.to_json() for store, progress in record.items()}})
-    storage.replace(layout.positions / f"{number}.json", data.encode() + b"\n", None)
+    file, line = record_file(layout, number), data.encode() + b"\n"
+    storage.replace(file, line, None)
+    if with_copy:
+        storage.write(copy_of(layout.root, file), line)
     return lasting_transaction(_application_id(layout.queue), number)
 
 

@@ -14,10 +14,12 @@ from deltalake import DeltaTable
 from forebay_spark.archive.columns import conform, utc_dates, with_columns
 from forebay_spark.archive.conditions.evaluation import ConditionError, Deletion, logged_deletion, remaining_rows
 from forebay_spark.archive.files import UNIQUE_NAME
-from forebay_spark.archive.progress import WORK, QueueLayout
+from forebay_spark.archive.progress import QueueLayout
+from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.table import COMMIT_NAME, LOG, read_entries
+from forebay_spark.archive.upgrades import move_rejected_rows
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
 from forebay_spark.storage.base import ConflictError
@@ -71,7 +73,8 @@ class RejectedRows:
                         yield version, commit, file.modified
 
     def _files(self) -> Iterator[tuple[str, Location]]:
-        for queue in self._storage.directories(self._root / WORK):
+        for queue in table_queues(self._storage, self._root):
+            move_rejected_rows(self._storage, QueueLayout(self._root, queue))
             listed = self._storage.files(QueueLayout(self._root, queue).rejected)
             yield from ((queue, file.location) for file in listed if UNIQUE_NAME.fullmatch(file.location.name))
 

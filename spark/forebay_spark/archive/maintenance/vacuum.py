@@ -23,7 +23,8 @@ from forebay_spark.archive.delta.records import record_number
 from forebay_spark.archive.destination import Count, Destination
 from forebay_spark.archive.erasure.rejected_rows import RejectedRows
 from forebay_spark.archive.maintenance.log_cleanup import clean_log
-from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, WORK, QueueLayout
+from forebay_spark.archive.progress import DATE_PREFIX, QUEUE_PREFIX, QueueLayout
+from forebay_spark.archive.protected_files import COPY_PREFIX, protected, table_queues
 from forebay_spark.archive.table import (
     COMMIT_NAME,
     LOG,
@@ -33,7 +34,7 @@ from forebay_spark.archive.table import (
     read_entries,
     table_files,
 )
-from forebay_spark.archive.upgrades import is_unconverted_part, renew_positions
+from forebay_spark.archive.upgrades import is_unconverted_part, protect_files, renew_positions
 from forebay_spark.runtime.locations import Location
 
 _TABLE_FILE = re.compile(rf"{QUEUE_PREFIX}[^/]+/{DATE_PREFIX}[^/]+/part-[^/]+\.parquet|_change_data/.+\.parquet")
@@ -66,8 +67,9 @@ class Vacuum:
         table = open_table(self._root, self._destination.spark)  # listing takes long, and must not delay commits
         kept = retention(table)
         with delta_errors(f"vacuum the table {self._root}"):
-            files = self._expired_files(table, kept)
+            protect_files(self._storage, self._root, table)
             records = list(self._old_records(table, kept))
+            files = self._expired_files(table, kept)
 
         def prepare(latest: DeltaTable) -> Change | None:
             files.difference_update(file.location for file in table_files(latest, self._root))
@@ -85,8 +87,7 @@ class Vacuum:
         # The statistics in old versions quote deleted values. They go last, because they name the files to delete.
         checkpoint = self._log.checkpoint()
         renew_positions(self._log, self._destination.arrow_files(), checkpoint)
-        with delta_errors(f"vacuum the table {self._root}"):
-            table.update_incremental()
+        table = open_table(self._root, self._destination.spark)  # the first credentials may have expired
         clean_log(self._storage, self._root, table, stopping)
 
     def _expired_files(self, table: DeltaTable, kept: timedelta) -> set[Location]:
@@ -123,10 +124,14 @@ class Vacuum:
         return {logged_location(self._root, entry["remove"]["path"]) for entry in entries if entry.get("remove")}
 
     def _old_records(self, table: DeltaTable, kept: timedelta) -> Iterator[Location]:
-        for queue in self._storage.directories(self._root / WORK):
+        for queue in table_queues(self._storage, self._root):
             current = record_number(table, queue)
-            for file in self._older_files(QueueLayout(self._root, queue).positions, kept):
-                if file.path.stem.isdecimal() and int(file.path.stem) < current:
+            positions = QueueLayout(self._root, queue).positions
+            # The copy of an earlier record can go at once: no engine's vacuum deletes a recent original.
+            copies = (file.location for file in self._storage.files(protected(self._root, positions)))
+            for file in (*self._older_files(positions, kept), *copies):
+                number = file.path.stem.removeprefix(COPY_PREFIX)
+                if number.isdecimal() and int(number) < current:
                     yield file
 
     def _older_files(self, directory: Location, age: timedelta) -> list[Location]:

@@ -17,7 +17,8 @@ from forebay_spark.archive.delta.properties import retention
 from forebay_spark.archive.delta.rewrites import Rewrite
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.files import DataFile, verify_files
-from forebay_spark.archive.progress import WORK, ArchiveError
+from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.schemas.widening import needs_copy
 from forebay_spark.archive.table import TableFile, table_files, table_schema
@@ -43,7 +44,7 @@ def apply_options(destination: Destination, delta_log: DeltaLog, options: TableO
     """
     # A longer retention comes first, because it keeps vacuums from deleting the files of a slow widening.
     delta_log.set_properties(options.longer_retention)
-    known = destination.storage.directories(destination.root / WORK)
+    known = table_queues(destination.storage, destination.root)
     widening = Widening(destination)
 
     def prepare(table: DeltaTable) -> Revision | None:

@@ -106,3 +106,20 @@ def test_repeated_commit_adds_its_files_once(table, tmp_path):
         ledger.progress = before
         advance(ledger, file)
     assert committed_bodies(tmp_path) == [b"0", b"1"]
+
+
+def test_vacuum_cleans_the_log_with_a_table_that_it_has_opened_after_the_deletions(table, monkeypatch):
+    """The credentials with which it began may have expired."""
+    module = "forebay_spark.archive.maintenance.vacuum"
+    abandoned = Path(write_rows(table, [row(1)]).location.path)
+    age([abandoned], 8)
+    opened, cleaned = [], []
+
+    def open_table(*_):
+        opened.append((delta_table(table.root), abandoned.exists()))
+        return opened[-1][0]
+
+    monkeypatch.setattr(f"{module}.open_table", open_table)
+    monkeypatch.setattr(f"{module}.clean_log", lambda _storage, _root, used, _stopping: cleaned.append(used))
+    vacuum(table)
+    assert opened[-1] == (cleaned[0], False)

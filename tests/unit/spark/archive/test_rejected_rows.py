@@ -47,7 +47,7 @@ def table(tmp_path):
 
 
 def rejected(tmp_path):
-    return sorted(pq.read_table(tmp_path / "_forebay/orders/rejected")["position"].to_pylist())
+    return sorted(pq.read_table(tmp_path / "_delta_log/.forebay/orders/rejected")["position"].to_pylist())
 
 
 def log_delete(tmp_path, predicate):
