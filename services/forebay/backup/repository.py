@@ -27,7 +27,7 @@ from forebay.backup.errors import ArchiveError, BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.retention import StoredBackup, backup_name, expired, source_of
 from forebay.runtime.object_storage.access import S3Access, unset_keys
-from forebay.runtime.object_storage.client import confirm_empty_listing, open_bucket
+from forebay.runtime.object_storage.client import confirm_empty_listing, delete_object, open_bucket
 from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.runtime.object_storage.errors import converted
 from forebay.runtime.object_storage.roles import POD_IDENTITY_REMEDY
@@ -167,8 +167,7 @@ class BackupRepository:
     def _delete(self, backup: StoredBackup) -> None:
         # The verification record goes first, so that the next backup finishes an interrupted deletion.
         for key in (f"{self._prefix}{backup.name}.{suffix}" for suffix in ("json", "tar")):
-            with suppress(FileNotFoundError), converted(f"delete {self._bucket_uri}/{key}"):
-                self._store.delete(key)
+            delete_object(self._store, key, f"delete {self._bucket_uri}/{key}")
 
 
 def _access(bucket_uri: str, environment: Mapping[str, str]) -> S3Access | CloudAccess:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlsplit
 
-from forebay.runtime.network.proxy import object_store_proxy_options
+from forebay.runtime.network.proxy import arrow_proxy_options, object_store_proxy_options
 from forebay.runtime.object_storage.access import KEYS, S3Access
 from forebay.runtime.object_storage.client import RETRY_DELAYS, TIMEOUT
 from forebay.runtime.object_storage.clouds import CloudAccess
@@ -57,6 +57,7 @@ class ArrowFiles:
             scheme=endpoint.scheme or "https",
             endpoint_override=endpoint.netloc + endpoint.path or None,
             force_virtual_addressing=access.is_virtual_host(self.bucket),
+            proxy_options=arrow_proxy_options(access.bucket_url(self.bucket)),
             connect_timeout=TIMEOUT,
             request_timeout=TIMEOUT,
             retry_strategy=fs.AwsStandardS3RetryStrategy(max_attempts=len(RETRY_DELAYS) + 1),

@@ -13,7 +13,7 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Literal, cast
 
 from forebay.runtime.object_storage.access import S3Access
-from forebay.runtime.object_storage.client import RETRY_DELAYS, confirm_empty_listing, open_bucket
+from forebay.runtime.object_storage.client import RETRY_DELAYS, confirm_empty_listing, delete_object, open_bucket
 from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.runtime.object_storage.errors import BUSY, StorageError, converted
 from forebay_spark.runtime.locations import Location
@@ -196,8 +196,7 @@ class S3Storage(Storage):
 
     def _delete_object(self, file: Location) -> None:
         if key := _key(file):  # without one, the request would delete the bucket
-            with suppress(FileNotFoundError), converted(f"delete {file}"):
-                self._store.delete(key)
+            delete_object(self._store, key, f"delete {file}")
 
     def _has_objects(self, directory: Location) -> bool:
         with converted(f"list {directory}"):

@@ -10,6 +10,7 @@ from grpc_health.v1.health_pb2_grpc import HealthStub
 from forebay.backup.repository import BackupRepository
 from forebay.client import Store
 from forebay.runtime import HostSettings
+from forebay.runtime.network.proxy import arrow_proxy_options
 from forebay_spark.runtime.endpoint import ServiceEndpoint
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import arrow_files, delta_location
@@ -78,12 +79,22 @@ def test_delta_log_is_read_from_s3(route):
     assert cloud.used
 
 
-def test_table_files_are_read_from_s3_on_loopback():
-    with http_proxy() as proxied, serving(cloud := FakeCloud()) as url:
-        os.environ.update(KEYS, AWS_ENDPOINT_URL_S3=url)
+def test_table_files_are_read_from_s3(route):
+    with serving(cloud := FakeCloud()) as url:
+        os.environ.update(KEYS, AWS_ENDPOINT_URL_S3=route(url))
         arrow_files(Location.parse(LOCATION)).open().get_file_info("backups/main")
     assert cloud.used
-    assert not proxied
+
+
+@pytest.mark.parametrize(
+    ("url", "is_proxied"),
+    [("https://s3.example.com", False), ("https://10.1.2.3:9000", False), ("https://notexample.com", True)],
+)
+def test_proxy_for_table_files_follows_no_proxy(monkeypatch, url, is_proxied):
+    monkeypatch.setenv("https_proxy", "ann:p%40ss@proxy.test:3128")
+    monkeypatch.setenv("no_proxy", ".example.com, 10.0.0.0/8")
+    proxy = {"scheme": "http", "host": "proxy.test", "port": 3128, "username": "ann", "password": "p@ss"}
+    assert arrow_proxy_options(url) == (proxy if is_proxied else None)
 
 
 async def test_operator_reaches_the_api_server(route, tmp_path):

@@ -430,3 +430,21 @@ def test_connector_of_the_user_reads_the_rows_of_a_table(spark, table, connected
     copy.write_bytes(open_storage(None, root).read(file))
     replay = "--store", table.store.server.address, "--input", root, "--to-queue", table.queue
     assert run_job(spark, "replay", *replay, "--where", "priority = 0").values["rows"] == 1
+
+
+@ON_AZURE
+def test_deletion_that_is_throttled_inside_its_batch_is_retried(cloud, root, intercept, monkeypatch):
+    def throttle_at_first(request):
+        return refusals.pop() if refusals and "comp=batch" in request.path else forward(cloud.address, request)
+
+    item = b"Content-Type: application/http\r\nContent-ID: 0\r\n\r\nHTTP/1.1 503 Server Busy\r\nContent-Length: 0\r\n"
+    busy = Response(202, {"content-type": "multipart/mixed; boundary=part"}, b"--part\r\n%b\r\n--part--\r\n" % item)
+    refusals = [busy] * 5
+    monkeypatch.setattr("forebay.runtime.object_storage.client.RETRY_DELAYS", (0.001, 0.002))
+    intercept(throttle_at_first)
+    storage = open_storage(None, root)
+    storage.write(root / "file", b"")
+    with pytest.raises(StorageError, match="is overloaded or unavailable"):
+        storage.delete(root / "file")
+    storage.delete(root / "file")
+    assert (storage.files(root), refusals) == ([], [])

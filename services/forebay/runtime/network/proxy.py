@@ -2,14 +2,16 @@
 
 A proxy can reach neither this machine's loopback addresses nor the inside of a cluster. This module therefore provides
 the options that make each client library connect to them directly. For other destinations, each library follows the
-proxy variables itself, including `no_proxy`. aiohttp and raw sockets do not read these variables.
+proxy variables itself, including `no_proxy`. pyarrow does not, so it is given their proxy. aiohttp and raw sockets use
+no proxy.
 """
 
 import os
 import re
-from ipaddress import ip_address
+from contextlib import suppress
+from ipaddress import ip_address, ip_network
 from pathlib import Path
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 GRPC_DIRECT = ("grpc.enable_http_proxy", 0)
 """The gRPC channel option that bypasses any HTTP proxy.
@@ -45,6 +47,34 @@ def object_store_proxy_options(url: str) -> dict[str, str]:
     """Return the obstore and deltalake options that bypass the HTTP proxy for a local or in-cluster `url`."""
     # They ignore the variables only if they are given a proxy, so they get one that applies to no host.
     return {"proxy_url": url, "proxy_excludes": "*,0.0.0.0/0,::/0"} if is_direct(url) else {}
+
+
+def arrow_proxy_options(url: str) -> dict[str, str | int] | None:
+    """Return pyarrow's `proxy_options` for the HTTP proxy that the variables name for `url`, if any."""
+    from urllib.request import getproxies_environment  # slow to import, and clients do not need it
+
+    proxies = getproxies_environment()
+    named = proxies.get(urlsplit(url).scheme) or proxies.get("all")
+    if not named or is_direct(url) or any(_is_excluded(_host(url), rule) for rule in proxies.get("no", "").split(",")):
+        return None
+    proxy = urlsplit(named if "://" in named else f"http://{named}")
+    if proxy.scheme not in ("http", "https"):  # pyarrow supports no others
+        return None
+    return {
+        "scheme": proxy.scheme,
+        "host": proxy.hostname or "",
+        "port": proxy.port or (443 if proxy.scheme == "https" else 80),
+        "username": unquote(proxy.username or ""),
+        "password": unquote(proxy.password or ""),
+    }
+
+
+def _is_excluded(host: str, rule: str) -> bool:
+    """Return whether an item of `no_proxy`, which is `*`, a domain, an address or a network, covers a host."""
+    rule = rule.strip().lower().removeprefix(".")
+    with suppress(ValueError):
+        return ip_address(host) in ip_network(rule, strict=False)
+    return rule in ("*", host) or host.endswith(f".{rule}")
 
 
 def no_proxy_variables(url: str) -> dict[str, str]:

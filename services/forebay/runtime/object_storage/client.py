@@ -1,5 +1,6 @@
 """Configures obstore for a bucket."""
 
+import time
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from http import HTTPStatus
@@ -9,8 +10,8 @@ from uuid import uuid4
 from forebay.runtime.network.proxy import object_store_proxy_options
 from forebay.runtime.object_storage.access import S3Access
 from forebay.runtime.object_storage.clouds import CloudAccess, local_options
+from forebay.runtime.object_storage.errors import BUSY, converted, endpoint_remedy
 from forebay.runtime.object_storage.errors import StorageError as StorageError
-from forebay.runtime.object_storage.errors import converted, endpoint_remedy
 from forebay.util.bucket_uris import is_azure
 
 if TYPE_CHECKING:
@@ -111,6 +112,26 @@ def _retry_config(retries: int) -> "RetryConfig":
         # Each delay is random, up to `base` times the previous one.
         "backoff": {"init_backoff": delays[0], "max_backoff": delays[-1], "base": 5},
     }
+
+
+def delete_object(store: Bucket, key: str, action: str) -> None:
+    """Delete an object if it exists. Raises `StorageError`.
+
+    On Azure, obstore sends each deletion as a batch, and does not retry if only the batch's item is throttled.
+    """
+    for delay in (*RETRY_DELAYS, None):
+        try:
+            with converted(action):
+                store.delete(key)
+        except FileNotFoundError:
+            return
+        except StorageError as error:
+            is_item = "(code: " in str(error.__context__)
+            if delay is None or not is_item or error.status not in (*BUSY, HTTPStatus.INTERNAL_SERVER_ERROR):
+                raise
+            time.sleep(delay)
+        else:
+            return
 
 
 def confirm_empty_listing(store: Bucket, prefix: str, action: str) -> None:

@@ -28,8 +28,12 @@ WRITER_FEATURES = {
     *_COLUMN_FEATURES.values(),
     *("appendOnly", "changeDataFeed", "checkConstraints", "checkpointProtection", "domainMetadata", "invariants"),
 }
-DROPPABLE_FEATURES = {"columnMapping", "deletionVectors", "inCommitTimestamp", "typeWidening", "typeWidening-preview"}
-"""The unsupported features that delta-spark 4.0.1 can remove from a table."""
+DROPPABLE_FEATURES = {
+    **dict.fromkeys(("columnMapping", "deletionVectors", "inCommitTimestamp"), "4.0.1"),
+    **dict.fromkeys(("typeWidening", "typeWidening-preview"), "4.0.1"),
+    "rowTracking": "4.1",
+}
+"""The unsupported features that delta-spark can remove from a table, with the version that is needed."""
 _CONSTRAINT_PREFIX = "delta.constraints."
 
 
@@ -65,8 +69,9 @@ def _refuse(features: set[str], root: Location) -> None:
     if not features:
         return
     remedy = START_ELSEWHERE
-    if features <= DROPPABLE_FEATURES:
-        remedy = f"use ALTER TABLE ... DROP FEATURE in delta-spark 4.0.1 or later, or {remedy}"
+    if features <= DROPPABLE_FEATURES.keys():
+        version = max(DROPPABLE_FEATURES[feature] for feature in features)
+        remedy = f"use ALTER TABLE ... DROP FEATURE in delta-spark {version} or later, or {remedy}"
     names = ", ".join(sorted(features))
     raise ArchiveError(f"the table {root} requires {names}, which Forebay does not support: {remedy}")
 

@@ -121,7 +121,7 @@ def test_jobs_continue_after_delta_spark_has_dropped_a_feature_or_set_properties
     ("feature", "is_droppable"),
     [
         ("inCommitTimestamp", True),
-        ("rowTracking", False),
+        ("rowTracking", True),
         ("allowColumnDefaults", False),
         ("icebergCompatV2", False),
         ("materializePartitionColumns", False),
