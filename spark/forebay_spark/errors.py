@@ -39,3 +39,11 @@ class UnsharedPathError(JobError):
 
 class OptionError(JobError, ValueError):
     """A command-line argument or data source option is invalid."""
+
+
+class ConditionError(StorageError):
+    """The SQL condition of a deletion is invalid, is outside the checked language, or is ambiguous in a table's log."""
+
+
+class MissedRowsError(JobError):
+    """A deletion has removed the rows that it found, but the table has others that it has missed or cannot examine."""

@@ -132,7 +132,7 @@ def delta_errors(action: str) -> Iterator[None]:
 
     try:
         yield
-    except StorageError:
+    except StorageError, TimeoutError:  # the latter is an OSError, but comes from the calling program
         raise
     except Exception as error:
         # deltalake raises the errors of its kernel as plain exceptions.

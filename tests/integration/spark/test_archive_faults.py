@@ -101,7 +101,7 @@ def test_batch_and_deletion_that_an_optimize_overwrites_are_repeated(store, buck
     assert (committed_bodies(lake), store.bodies(queue)) == ([b"a", b"b"], [])
     archive([b"d"])
     with overwriting(table, lambda other: other.optimize.compact()):
-        assert delete_rows(lake, "body = 'a'") == 1
+        assert delete_rows(lake, "try_cast(body AS STRING) = 'a'") == 1
     assert committed_bodies(lake) == [b"a", b"b", b"c", b"d"]
     archive([b"e"])
     assert committed_bodies(lake) == [b"b", b"c", b"d", b"e"]

@@ -27,6 +27,7 @@ from forebay_spark.history import reader
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY
 from support.spark.archives import committed_bodies, committed_files, run_archive
+from support.spark.conditions import checked
 from support.spark.jobs import run_job
 from support.spark.protobuf_orders import descriptor_set
 from support.spark.queues import blocking_store
@@ -338,7 +339,7 @@ def test_deletion_that_has_missed_rows_of_a_file_succeeds_when_it_is_tried_again
     assert not run(DELTA)
     faulty = replace(destination(table), run_tasks=miss_rows)
     with pytest.raises(ForebayError, match="try again"):
-        delta_deletion.TableDeletion(faulty, DeltaLog(faulty), "position = 0").run()
+        delta_deletion.TableDeletion(faulty, DeltaLog(faulty), checked(table.path, "position = 0")).run()
     assert delete_rows(str(table.path), "position = 0") == 1
 
 

@@ -89,7 +89,7 @@ def test_deletion_searches_many_rows_on_the_executors(spark, table, monkeypatch)
     with patch("forebay_spark.archive.erasure.row_filter.read_columns", side_effect=AssertionError("on the driver")):
         with pytest.raises(OptionError, match="selects at least 2 rows only because"):
             delete_rows(str(table.path), "n IS NULL", spark=spark)
-        assert delete_rows(str(table.path), "CAST(body AS STRING) LIKE '%1%'", spark=spark) == 2
+        assert delete_rows(str(table.path), "try_cast(body AS STRING) LIKE '%1%'", spark=spark) == 2
     assert table.rows("body") == [(b'{"n": 2}',), (b'{"n": 3}',)]
 
 

@@ -81,7 +81,7 @@ def converted(action: str) -> Iterator[None]:
 
     try:
         yield
-    except StorageError:
+    except StorageError, TimeoutError:  # the latter is an OSError, but comes from the calling program
         raise
     except (BaseError, OSError, ValueError) as error:
         raise _describe(str(error), action) from None

@@ -1,26 +1,24 @@
-"""Reads the conditions of DELETE statements from a table's log, and evaluates conditions with deltalake's SQL."""
+"""Turns the text of a deletion, from a user or a table's log, into deltalake's SQL, and evaluates that."""
 
 import json
 import re
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
-from functools import cache, partial
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from datetime import datetime
 from tempfile import TemporaryDirectory
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable, QueryBuilder, write_deltalake
 from numpy.typing import NDArray
 
-from forebay_spark.archive.conditions.dialects import explain_missing_function
-from forebay_spark.archive.conditions.syntax import DATE, MALFORMED, tokenize, word
-from forebay_spark.archive.conditions.text import Reading, find_unchecked, prepare
-from forebay_spark.archive.conditions.times import at_time
-from forebay_spark.archive.conditions.values import NOT_DAYS
+from forebay_spark.archive.conditions.language import TOO_DEEP, Parser
+from forebay_spark.archive.conditions.syntax import DATE, at_time
+from forebay_spark.archive.conditions.translation import engine_sql, isolated, skipping_predicate
 from forebay_spark.archive.delta.actions import ENGINE
 from forebay_spark.archive.table import delta_errors
-from forebay_spark.errors import StorageError
+from forebay_spark.errors import ConditionError, StorageError
 
 _INDEX = "forebay_row_index"
 _SCRATCH = "forebay_scratch"
@@ -36,10 +34,68 @@ delta-spark logs string literals without quotes. A string can therefore look lik
 """
 
 
+@dataclass(frozen=True)
+class Condition:
+    """The condition of a deletion, ready to be evaluated."""
+
+    text: str
+    """The condition as the table's log records it."""
+    sql: str
+    """The condition in the SQL of deltalake's engine."""
+    skipping: str = ""
+    """A predicate that rules out files by their statistics, or "" if all must be read."""
+
+    def until(self, moment: datetime) -> Condition:
+        """Return this condition for only the messages that were received up to a time."""
+        limit = f"(timestamp IS NULL OR timestamp <= '{moment.isoformat()}')"
+        return Condition(f"({self.text}) AND {limit}", f"({self.sql}) AND {limit}", self.skipping)
+
+
+@dataclass(frozen=True, kw_only=True)
+class CheckedCondition(Condition):
+    """A user's condition, which is in the checked language."""
+
+    spark_sql: str
+    """The engine's SQL for what the text means in Spark SQL. It equals `sql` unless the two meanings can differ."""
+    names: frozenset[str]
+    """The columns and nested fields that the condition reads, in lowercase."""
+    values: frozenset[str]
+    """The texts and integers that the condition searches for."""
+    reads_body: bool
+
+    @classmethod
+    def parse(cls, text: str, schema: pa.Schema) -> Self:
+        """Translate a condition on the columns of `schema`. Raises `ConditionError` if it is invalid or unchecked."""
+        parser = Parser(text, schema)
+        node = parser.parse()
+        sql = engine_sql(node, as_spark=False)
+        _validate(schema, sql)
+        spark_node = "false" if parser.has_double_quotes else Parser(text, schema, as_spark=True).parse()
+        return cls(
+            text,
+            sql,
+            skipping_predicate(node),
+            spark_sql=engine_sql(spark_node, as_spark=True),
+            names=frozenset(parser.names),
+            values=frozenset(parser.values),
+            reads_body=parser.reads_body,
+        )
+
+    def within_spark(self) -> Self:
+        """Return this condition for only the rows that Spark SQL selects too."""
+        if self.sql == self.spark_sql:
+            return self
+        return replace(self, sql=f"{isolated(self.sql)} AND {isolated(self.spark_sql)}")
+
+    def disputed(self) -> str:
+        """Return the engine's SQL for the rows that only one of the checked language and Spark SQL selects."""
+        return f"({self.sql} IS TRUE) <> ({self.spark_sql} IS TRUE)"
+
+
 class Deletion(NamedTuple):
     """A SQL DELETE on an archive table: its condition, and optionally the time up to which it applies."""
 
-    condition: str
+    condition: Condition
     until_ms: int | None = None
     """Commit time of the DELETE, in ms since the epoch, or None for no time limit.
 
@@ -47,34 +103,25 @@ class Deletion(NamedTuple):
     """
 
 
-class Doubts(NamedTuple):
-    """The reasons why a valid SQL condition for deleting rows may select other rows than its author expects."""
+def logged_deletion(commit: Mapping[str, Any], modified: float, schema: pa.Schema) -> Deletion:
+    """Return the condition and the time of the DELETE that a Delta commit records.
 
-    unchecked: list[str]
-    """Descriptions of the parts of the SQL condition that Forebay has not documented and tested.
-
-    The module `language` defines the supported subset of SQL.
+    A condition that deltalake has written is evaluated as it is. Any other must be in the checked language. Raises
+    `ConditionError` otherwise, or if the logged condition is ambiguous, because guessing could delete the wrong rows.
     """
-    readings: list[Reading]
-    """The alternative interpretations of the condition that can select different rows."""
-
-
-class ConditionError(StorageError):
-    """A SQL condition cannot be recovered exactly from the Delta log, or deltalake cannot evaluate it."""
-
-
-def logged_deletion(commit: Mapping[str, Any], modified: float) -> Deletion:
-    """Return the SQL condition and the time of the DELETE that a Delta commit records.
-
-    Raises `ConditionError` if the logged condition is ambiguous, because guessing could delete the wrong rows.
-    """
-    condition = (commit.get("operationParameters") or {}).get("predicate")
-    if str(commit.get("engineInfo") or commit.get("clientVersion")).startswith(("delta-rs", ENGINE)):
-        condition = condition or "true"
-    else:
-        condition = _spark_condition(condition)
+    logged = (commit.get("operationParameters") or {}).get("predicate")
+    engine = str(commit.get("engineInfo") or commit.get("clientVersion"))
     committed = commit.get("timestamp") or int(modified * 1000)
-    return Deletion(at_time(condition, committed), committed)
+    text = at_time(
+        (logged or "true") if engine.startswith(("delta-rs", ENGINE)) else _spark_condition(logged), committed
+    )
+    if engine.startswith("delta-rs"):
+        condition = Condition(text, text)
+    else:
+        node = Parser(text, schema, is_logged=True).parse()
+        condition = Condition(text, engine_sql(node, as_spark=False), skipping_predicate(node))
+    _validate(schema, condition.sql)
+    return Deletion(condition, committed)
 
 
 def _spark_condition(logged: Any) -> str:
@@ -94,29 +141,12 @@ def _spark_condition(logged: Any) -> str:
     return _SPARK_LITERAL.sub(r"'\g<0>'", _SPARK_COLUMN_ID.sub("", condition))
 
 
-def check_condition(schema: pa.Schema, condition: str) -> None:
-    """Raise `ConditionError` unless deltalake can evaluate a condition for these columns."""
-    remaining_rows(pa.Table.from_pylist([{}], schema), condition)
+def _validate(schema: pa.Schema, sql: str) -> None:
+    remaining_rows(pa.Table.from_pylist([{}], schema), sql)
 
 
-def find_doubts(schema: pa.Schema, condition: str) -> Doubts:
-    """Find the ways in which a SQL condition may select other rows than its author expects.
-
-    This reads no rows. Raises `ConditionError` if the condition is invalid.
-    """
-    with _engine(pa.Table.from_pylist([{}], schema)) as engine:
-        type_of = cache(partial(_type_of, engine))
-        prepared = prepare(condition, schema.names, type_of)
-        _matching_rows(engine, prepared)
-        readings = [reading for reading in Reading if prepare(condition, schema.names, type_of, reading) != prepared]
-        unchecked = find_unchecked(condition, schema.names, type_of)
-        if Reading.NULL_ELEMENTS in readings and not unchecked and "NOT" not in map(word, tokenize(condition)):
-            readings.remove(Reading.NULL_ELEMENTS)  # with only AND and OR, null and false select the same rows
-        return Doubts(unchecked, readings)
-
-
-def remaining_rows(rows: pa.Table, condition: str, reading: Reading | None = None) -> NDArray[np.bool_]:
-    """Return a mask that is true for each row that the SQL condition does not match.
+def remaining_rows(rows: pa.Table, sql: str) -> NDArray[np.bool_]:
+    """Return a mask that is true for each row that a condition in the engine's SQL does not match.
 
     The condition is evaluated with a SELECT query, because deltalake's `delete` method has three faults. It ignores the
     text that follows a typo. It drops the fraction of a number that is compared with integers. It also rejects maps and
@@ -125,53 +155,19 @@ def remaining_rows(rows: pa.Table, condition: str, reading: Reading | None = Non
     Raises `ConditionError` or `StorageError`.
     """
     stays = np.ones(len(rows), np.bool_)
-    with _engine(rows) as engine:
-        type_of = cache(partial(_type_of, engine))
-        prepared = prepare(condition, rows.column_names, type_of, reading)
-        stays[_matching_rows(engine, prepared)] = False
-    return stays
-
-
-@contextmanager
-def _engine(rows: pa.Table) -> Iterator[QueryBuilder]:
-    """Yield a query engine over a temporary table of the rows.
-
-    A `StorageError` or `ValueError` in the block becomes a `ConditionError`.
-    """
+    # Unlike parentheses or a plain WHERE, CASE admits nothing but one whole expression. It would take any number but 0
+    # for true, which OR refuses.
+    query = f"SELECT {_INDEX} FROM {_SCRATCH} WHERE CASE WHEN false OR {sql} THEN {_INDEX} END IS NOT NULL"  # noqa: S608
     with TemporaryDirectory(prefix="forebay-") as directory:
         with delta_errors("examine the rows to delete"):
             write_deltalake(directory, rows.append_column(_INDEX, pa.array(np.arange(len(rows)))))
             engine = QueryBuilder().register(_SCRATCH, DeltaTable(directory))
         try:
-            yield engine
+            with delta_errors("apply the condition"):
+                stays[np.asarray(pa.table(engine.execute(query).read_all())[_INDEX])] = False
         except StorageError as error:
-            if f"string '{NOT_DAYS}'" in str(error.__context__):  # the error itself may be cut off before that
-                raise ConditionError(f"cannot apply the condition: {NOT_DAYS}") from None
-            if remedy := explain_missing_function(str(error)):
-                raise ConditionError(f"cannot apply the condition: {remedy}") from None
-            is_malformed = "ParserError" in str(error)  # its message points at the words around the condition
-            raise ConditionError(f"cannot apply the condition: {MALFORMED}" if is_malformed else str(error)) from None
-        except ValueError as error:
+            # The engine reports its limit on nesting as a syntax error in the SQL around the condition.
+            raise ConditionError(TOO_DEEP if "ParserError" in str(error) else str(error)) from None
+        except pa.ArrowInvalid as error:
             raise ConditionError(f"cannot apply the condition: {error}") from None
-
-
-def _matching_rows(engine: QueryBuilder, prepared: str) -> NDArray[np.int64]:
-    # Unlike parentheses or a plain WHERE, CASE admits nothing but one whole expression. It would take any number but 0
-    # for true, which OR refuses.
-    selection = f"CASE WHEN false OR {prepared} THEN {_INDEX} END IS NOT NULL"
-    with delta_errors("apply the condition"):
-        query = f"SELECT {_INDEX} FROM {_SCRATCH} WHERE {selection}"  # noqa: S608 - the caller's own SQL
-        return np.asarray(pa.table(engine.execute(query).read_all())[_INDEX])
-
-
-def _type_of(engine: QueryBuilder, expression: str) -> pa.DataType:
-    """Return the Arrow type of a SQL expression, or the null type if the expression is invalid.
-
-    The error for an invalid expression is raised later, when the whole condition is evaluated.
-    """
-    try:
-        with delta_errors("examine the condition"):
-            query = f"SELECT {expression} FROM {_SCRATCH} LIMIT 0"  # noqa: S608 - the caller's own SQL
-            return pa.schema(engine.execute(query).schema)[0].type
-    except StorageError, ValueError:
-        return pa.null()
+    return stays

@@ -163,6 +163,8 @@ class DeltaLog:
             self._needs_checkpoint = False
             try:
                 self.checkpoint()
+            except TimeoutError:  # of the calling program
+                raise
             except (ForebayError, OSError) as error:  # the commit has succeeded nevertheless
                 log.warning("the table's log gets no checkpoint this time: %s", error)
 

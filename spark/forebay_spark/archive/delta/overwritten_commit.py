@@ -41,8 +41,7 @@ from typing import Any
 
 from deltalake import DeltaTable, Schema
 
-from forebay_spark.archive.conditions.evaluation import ConditionError, check_condition, logged_deletion
-from forebay_spark.archive.conditions.syntax import tokenize
+from forebay_spark.archive.conditions.evaluation import Condition, logged_deletion
 from forebay_spark.archive.delta.actions import Entry, add_entry, logged_path
 from forebay_spark.archive.delta.lost_rows import LostRows, last_receipt
 from forebay_spark.archive.delta.records import Records, read_record, recorded_queue
@@ -59,6 +58,7 @@ from forebay_spark.archive.table import (
     read_entries,
     table_schema,
 )
+from forebay_spark.errors import ConditionError
 from forebay_spark.runtime.locations import Location
 
 log = logging.getLogger(__name__)
@@ -79,7 +79,7 @@ class OverwrittenCommit:
         """The SQL condition of the overwritten commit if it was a deletion, or else empty."""
         self.outcome = ""
         """A phrase that says how the overwritten commit was repaired. `repeat` sets it, for use in a warning."""
-        self.deletions: set[str] = set()
+        self.deletions: set[Condition] = set()
         """The SQL conditions of the deletions that must run again after the repair is committed."""
         self.is_change_lost = False
         """Whether a change to existing rows or to the schema is lost, because it cannot be committed again.
@@ -102,7 +102,7 @@ class OverwrittenCommit:
         self.is_change_lost = False
         entries, lost = self._repeat_own(table, records, commits)
         if self.condition:
-            self._delete_again(table, self._entries)
+            self.is_change_lost |= not self._delete_again(table, self._entries)
         if self._entries and commits:
             entries += self._repeat_hidden(table, commits[0], commits[1:])
         if self.is_change_lost:
@@ -164,17 +164,15 @@ class OverwrittenCommit:
 
         The condition is restricted to the messages that were received no later than the last one in the files that the
         commit removed. If that time is unknown, the commit's own time is the limit. Return False if the commit is not a
-        DELETE, or if the log does not state its condition exactly.
+        DELETE, or if `logged_deletion` refuses its condition.
         """
         summary = next(iter(_actions(entries, "commitInfo")), {})
         if summary.get("operation") == "DELETE":
             with suppress(ConditionError):
-                condition, until_ms = logged_deletion(summary, time.time())
-                check_condition(table_schema(table), condition)
+                condition, until_ms = logged_deletion(summary, time.time(), table_schema(table))
                 until = last_receipt(self._destination, map(self._location, _actions(entries, "remove")))
                 until = until or datetime.fromtimestamp((until_ms or 0) / 1000, UTC)
-                expression = "".join(tokenize(condition))  # without comments and a final semicolon
-                self.deletions.add(f"({expression}) AND (timestamp IS NULL OR timestamp <= '{until.isoformat()}')")
+                self.deletions.add(condition.until(until))
                 return True
         return False
 
@@ -242,7 +240,8 @@ class OverwrittenCommit:
         for file in files:
             try:
                 if deletions or is_retyped:
-                    entries += self._copy(table, file, [logged_deletion(info, 0).condition for info in deletions])
+                    logged = [logged_deletion(info, 0, table_schema(table)) for info in deletions]
+                    entries += self._copy(table, file, [deletion.condition.sql for deletion in logged])
                     continue
                 if self._destination.storage.exists(self._location(file)):
                     entries.append({"add": file})

@@ -12,8 +12,7 @@ import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay_spark.archive.columns import with_columns
-from forebay_spark.archive.conditions.evaluation import remaining_rows
-from forebay_spark.archive.conditions.text import used_names
+from forebay_spark.archive.conditions.evaluation import CheckedCondition, remaining_rows
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.older_rows import FileSearches
 from forebay_spark.archive.erasure.row_filter import StoredFile, in_chunks, matching_files, read_files
@@ -57,10 +56,10 @@ class BackfillPreview:
     A backfill fills the new columns of older rows by parsing their message bodies. This class simulates one in memory.
     """
 
-    def __init__(self, schema: pa.Schema, history: SchemaHistory, condition: str) -> None:
+    def __init__(self, schema: pa.Schema, history: SchemaHistory, condition: CheckedCondition) -> None:
         self._schema = schema
-        self._condition = condition
-        self._searches = FileSearches(history, used_names(condition))
+        self._condition = condition.sql
+        self._searches = FileSearches(history, condition.names)
 
     def run(self, destination: Destination, files: Sequence[TableFile]) -> Preview:
         """Simulate a backfill of the files, and return its effect on the rows that match the condition.

@@ -13,9 +13,9 @@ a separate task, and commits the results.
 """
 
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from traceback import walk_tb
 from urllib.parse import unquote
 from uuid import uuid4
 
@@ -23,7 +23,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay.util.plurals import Count
-from forebay_spark.archive.conditions.text import skipping_predicate
+from forebay_spark.archive.conditions.evaluation import Condition
 from forebay_spark.archive.delta.actions import change_data_entry
 from forebay_spark.archive.delta.log import DeltaLog, Revision
 from forebay_spark.archive.delta.properties import has_change_feed
@@ -34,8 +34,8 @@ from forebay_spark.archive.erasure.row_filter import FilterTask, StoredFile, mat
 from forebay_spark.archive.erasure.scanning import TASKS_PER_CORE, scan
 from forebay_spark.archive.files import DataFile, verify_files
 from forebay_spark.archive.progress import DATE_PREFIX, ArchiveError, QueueLayout
-from forebay_spark.archive.table import TableFile, delta_errors, table_files, table_schema
-from forebay_spark.errors import BusyError, StorageError
+from forebay_spark.archive.table import TableFile, table_files, table_schema
+from forebay_spark.errors import BusyError
 from forebay_spark.runtime.locations import Location
 
 MAX_PASSES = 10
@@ -49,10 +49,10 @@ It is Hive's standard name for null, so readers do not mistake it for a partitio
 class TableDeletion:
     """Deletes the rows of a Delta table that match a SQL condition.
 
-    The caller must have validated the condition. Methods raise `ForebayError` and `OSError`.
+    Methods raise `ForebayError` and `OSError`.
     """
 
-    def __init__(self, destination: Destination, log: DeltaLog, condition: str) -> None:
+    def __init__(self, destination: Destination, log: DeltaLog, condition: Condition) -> None:
         self._destination = destination
         self._root = destination.root
         self._log = log
@@ -77,11 +77,11 @@ class TableDeletion:
         """Return the number of rows that match, and change nothing."""
         with self._log.latest() as table:
             schema = table_schema(table)
-            files = self.candidates(table, schema)
+            files = self.candidates(table)
         return sum(kept.false_count for _, kept in self._matching(schema, files))
 
     def _matching(self, schema: pa.Schema, files: Sequence[TableFile]) -> Iterator[tuple[StoredFile, pa.BooleanArray]]:
-        return scan(self._destination, files, partial(matching_files, schema, self._condition))
+        return scan(self._destination, files, partial(matching_files, schema, self._condition.sql))
 
     def _pass(self) -> bool:
         """Replace each data file that has rows to delete with a copy without those rows.
@@ -91,7 +91,7 @@ class TableDeletion:
         with self._log.latest() as table:
             schema = table_schema(table)
             has_feed = has_change_feed(table)
-            files = {StoredFile.of(file): file for file in self.candidates(table, schema)}
+            files = {StoredFile.of(file): file for file in self.candidates(table)}
         tag = uuid4().hex[:12]
         tasks = {}
         for file, kept in list(self._matching(schema, list(files.values()))):
@@ -105,18 +105,20 @@ class TableDeletion:
         self._clean.update(file.location for rewrite in replaced for file in rewrite.new)
         return len(replaced) == len(tasks)
 
-    def candidates(self, table: DeltaTable, schema: pa.Schema) -> list[TableFile]:
+    def candidates(self, table: DeltaTable) -> list[TableFile]:
         """Return the table's files that may still have rows to delete.
 
         Files that are known to have no match, from an earlier scan or from their statistics, are left out.
         """
         files = [file for file in table_files(table, self._root) if file.location not in self._clean]
-        try:
-            condition = skipping_predicate(self._condition, schema.names)
-            with delta_errors("skip files"):
-                names = {uri.rpartition("/")[2] for uri in table.file_uris(file_pruning_predicate=condition)}
-        except StorageError, ValueError:  # it skips files only by simple conditions
+        if not self._condition.skipping:
             return files
+        try:
+            names = {uri.rpartition("/")[2] for uri in table.file_uris(file_pruning_predicate=self._condition.skipping)}
+        except Exception as error:
+            if not _is_from_deltalake(error):
+                raise
+            return files  # it skips files only by some types and values
         names |= set(map(unquote, names))
         return [file for file in files if file.location.name in names]
 
@@ -135,7 +137,7 @@ class TableDeletion:
                 return None
             replaced = (rewrite.old[0] for rewrite in replacement.rewrites)
             feed = [change_data_entry(self._root, old, file) for old in replaced for file in changes[old]]
-            return Revision([*revision.entries, *feed], self._condition)
+            return Revision([*revision.entries, *feed], self._condition.text)
 
         try:
             for old, (copies, changes[old]) in zip(tasks, self._run(list(tasks.values())), strict=True):
@@ -170,7 +172,16 @@ class TableDeletion:
             (target, task.file.directory_date) for task in tasks for target in (task.target, task.changes) if target
         )
         for directory, tag in {(target.directory / f"{DATE_PREFIX}{day}", target.tag) for target, day in targets}:
-            with suppress(OSError):  # the vacuum deletes what remains
+            try:
                 for file in storage.files(directory):
                     if file.location.name.startswith(f"part-{tag}") and file.location not in used:
                         storage.delete(file.location)
+            except OSError as error:  # the vacuum deletes what remains
+                if isinstance(error, TimeoutError):  # of the calling program
+                    raise
+
+
+def _is_from_deltalake(error: Exception) -> bool:
+    """Return whether deltalake has raised an exception, rather than a signal handler of the calling program."""
+    *_, (frame, _) = walk_tb(error.__traceback__)
+    return bool(frame.f_globals.get("__name__", "").partition(".")[0] == "deltalake")

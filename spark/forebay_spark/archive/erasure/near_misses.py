@@ -1,31 +1,39 @@
-"""Finds rows that a DELETE condition may fail to match because their data is encoded differently.
+"""Finds the rows for which a DELETE condition may not do what its author means.
 
-For example, a body may contain the searched text with JSON escapes.
+Spark SQL can decide otherwise about a row, or a row's data can be encoded differently, for example with JSON escapes.
 """
 
 import json
 import re
 from base64 import b64encode
-from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cached_property
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
+from numpy.typing import NDArray
 
 from forebay_spark.archive.columns import TABLE_SCHEMA
-from forebay_spark.archive.conditions.evaluation import remaining_rows
-from forebay_spark.archive.conditions.text import reads_body_as_text, sought_values, used_names
+from forebay_spark.archive.conditions.evaluation import CheckedCondition, remaining_rows
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.row_filter import StoredFile, read_chunks, read_files
 from forebay_spark.archive.erasure.scanning import scan
 from forebay_spark.archive.table import TableFile
 from forebay_spark.storage import ArrowFiles
 
-ESCAPED = (
-    "the condition would decide otherwise for %s if the JSON in the body had no escapes, such as \\u00e9: "
-    "add a column for the field, run forebay spark backfill, and select by that column"
+_UNLIKE_SPARK = (
+    "Quote a number that is compared with text, write the names of columns in backticks, compare a FLOAT with a range, "
+    "avoid backslashes and NOT before array_contains, or select the rows by their keys"
 )
+_ESCAPE_REMEDY = "add a column for the field, run forebay spark backfill, and select by that column"
+NOT_IN_SPARK = f"the condition selects %s that Spark SQL would not select. {_UNLIKE_SPARK}"
+ONLY_IN_SPARK = f"the condition misses %s that Spark SQL would select. {_UNLIKE_SPARK}"
+SELECTED_BY_ESCAPE = (
+    rf"the condition selects %s only because the body has JSON escapes, such as \u00e9: {_ESCAPE_REMEDY}"
+)
+ESCAPED = rf"the condition misses %s because the body has JSON escapes, such as \u00e9: {_ESCAPE_REMEDY}"
 NOT_TEXT = "the condition cannot search %s whose body is binary, compressed or not kept: select by a column or a header"
 BINARY_HEADER = (
     "the condition misses %s with its value in a header that was sent as bytes, and is stored in Base64: "
@@ -35,43 +43,56 @@ MISFIT = (
     "the condition may miss %s whose body does not fit the schema, and has its value or is binary: "
     "examine the rows where body_error IS NOT NULL, and select them by queue and position"
 )
+DOUBTS = NOT_IN_SPARK, SELECTED_BY_ESCAPE
+"""The findings about rows that the condition selects."""
+MISSES = ONLY_IN_SPARK, ESCAPED, NOT_TEXT, BINARY_HEADER, MISFIT
+"""The findings about rows that the condition does not select."""
 
+_WORD = re.compile(rb"\w+")
 _ESCAPES = re.compile(rb'(?:\\+u[0-9a-fA-F]{4})+|\\+["/]')
 """Matches the escapes in a JSON body, with the extra backslashes of JSON that is nested in a JSON string."""
 _BINARY = re.compile("[\x00-\x08\x0e-\x1a\udc80-\udcff]")
 
 
 class NearMisses:
-    """Counts the rows that a DELETE condition may fail to match because their data is encoded differently.
+    """Counts the rows for which a DELETE condition may not do what its author means.
 
-    For example, a body may contain the searched text with JSON escapes. Methods raise `ForebayError` or `OSError`.
+    Methods raise `ForebayError` or `OSError`.
     """
 
-    def __init__(self, schema: pa.Schema, condition: str) -> None:
+    def __init__(self, schema: pa.Schema, condition: CheckedCondition) -> None:
         self._schema = schema
-        self._condition = condition
-        self._values = sought_values(condition)
-        self._names = used_names(condition)
-        self._typed = [name for name in schema.names if name.lower() in self._names and name not in TABLE_SCHEMA.names]
-        self._checks: dict[str, Callable[[pa.Table], int]] = {}
-        if reads_body_as_text(condition):
-            self._checks = {ESCAPED: self._count_escaped, NOT_TEXT: self._count_binary_bodies}
-        if "headers" in self._names and self._values:
-            self._checks[BINARY_HEADER] = self._count_binary_headers
+        self._condition = condition.sql
+        self._in_spark = condition.spark_sql
+        self._values = condition.values
+        self._reads_body = condition.reads_body
+        self._reads_headers = "headers" in condition.names and bool(self._values)
+        named = (name for name in schema.names if name.lower() in condition.names)
+        self._typed = [name for name in named if name not in TABLE_SCHEMA.names and self._values]
 
     def count(self, destination: Destination, files: Sequence[TableFile]) -> Counter[str]:
-        """Count the rows in `files` that the DELETE condition may miss, keyed by the warning that explains why."""
-        found = Counter(dict.fromkeys([*self._checks, MISFIT], 0))
-        if self._checks or (self._typed and self._values):
-            for warning, count in scan(destination, files, self._examine):
-                found[warning] += count
+        """Count the doubtful rows in `files`, keyed by the text in `DOUBTS` or `MISSES` that explains why."""
+        found = Counter[str]()
+        if self._reads_all_rows or self._typed:
+            for finding, count in scan(destination, files, self._examine):
+                found[finding] += count
         return +found
+
+    @property
+    def _reads_all_rows(self) -> bool:
+        return self._reads_body or self._reads_headers or self._in_spark != self._condition
 
     def _examine(self, access: ArrowFiles, listed: Sequence[TableFile]) -> Iterator[tuple[str, int]]:
         files = list(map(StoredFile.of, listed))
-        for rows in self._read(access, files) if self._checks else ():
-            yield from ((warning, check(rows)) for warning, check in self._checks.items())
-        if self._typed and self._values:
+        for rows in self._read(access, files) if self._reads_all_rows else ():
+            if self._in_spark != self._condition:
+                yield from self._compare(rows, remaining_rows(rows, self._in_spark), NOT_IN_SPARK, ONLY_IN_SPARK)
+            if self._reads_body:
+                yield from self._compare_unescaped(rows)
+                yield NOT_TEXT, self._count_binary_bodies(rows)
+            if self._reads_headers:
+                yield BINARY_HEADER, self._count_binary_headers(rows)
+        if self._typed:
             for rows in self._read(access, _with_misfits(access, files), "body", "body_error"):
                 yield MISFIT, self._count_misfits(rows)
 
@@ -82,13 +103,17 @@ class NearMisses:
     def _count_unselected(self, rows: pa.Table) -> int:
         return int(remaining_rows(rows, self._condition).sum()) if len(rows) else 0
 
-    def _count_escaped(self, rows: pa.Table) -> int:
-        rows = rows.filter(pc.match_substring(rows["body"], "\\"))
-        if not len(rows):
-            return 0
-        bodies = [_ESCAPES.sub(_unescape, body) for body in rows["body"].to_pylist()]
-        plain = rows.drop_columns("body").append_column("body", pa.array(bodies, rows["body"].type))
-        return int((remaining_rows(rows, self._condition) != remaining_rows(plain, self._condition)).sum())
+    def _compare(self, rows: pa.Table, meant: NDArray[np.bool_], doubt: str, miss: str) -> Iterator[tuple[str, int]]:
+        """Count the rows that the condition selects although they are meant to remain, and the opposite ones."""
+        remains = remaining_rows(rows, self._condition)
+        yield doubt, int((meant & ~remains).sum())
+        yield miss, int((remains & ~meant).sum())
+
+    def _compare_unescaped(self, rows: pa.Table) -> Iterator[tuple[str, int]]:
+        if rows := rows.filter(pc.match_substring(rows["body"], "\\")):
+            bodies = [_ESCAPES.sub(_unescape, body) for body in rows["body"].to_pylist()]
+            plain = rows.drop_columns("body").append_column("body", pa.array(bodies, rows["body"].type))
+            yield from self._compare(rows, remaining_rows(plain, self._condition), SELECTED_BY_ESCAPE, ESCAPED)
 
     def _count_binary_bodies(self, rows: pa.Table) -> int:
         rows = rows.filter(pc.match_substring_regex(rows["body"], r"[^ -~\s]").fill_null(True))
@@ -107,11 +132,21 @@ class NearMisses:
         names_ours = pc.match_substring_regex(rows["body_error"], rf"column ({names})\W")
         names_none = pc.invert(pc.match_substring(rows["body_error"], "column "))
         rows = rows.filter(pc.and_(pc.or_(names_ours, names_none), rows["body"].is_valid()))
-        values = b"|".join(re.escape(value.encode()) for value in self._values)
-        sought = re.compile(rb"(?<!\w)(?:%s)(?!\w)" % values, re.IGNORECASE)
         bodies = rows["body"].to_pylist()
-        may_have_value = [_is_binary(body) or bool(sought.search(_ESCAPES.sub(_unescape, body))) for body in bodies]
+        may_have_value = [_is_binary(body) or self._has_value(_ESCAPES.sub(_unescape, body).lower()) for body in bodies]
         return self._count_unselected(rows.filter(pa.array(may_have_value, pa.bool_())))
+
+    def _has_value(self, body: bytes) -> bool:
+        values = (value for word in {b"", *_WORD.findall(body)} for value in self._values_by_word.get(word, ()))
+        return any(value in body and re.search(rb"(?<!\w)%s(?!\w)" % re.escape(value), body) for value in values)
+
+    @cached_property
+    def _values_by_word(self) -> dict[bytes, list[bytes]]:
+        """The condition's values in lowercase, by their first word, so that a long list does not slow each search."""
+        values = defaultdict(list)
+        for value in (text.encode().lower() for text in self._values):
+            values[next(iter(_WORD.findall(value)), b"")].append(value)
+        return values
 
 
 def _with_misfits(access: ArrowFiles, files: Sequence[StoredFile]) -> list[StoredFile]:

@@ -12,14 +12,15 @@ import pyarrow.parquet as pq  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
 from forebay_spark.archive.columns import conform, utc_dates, with_columns
-from forebay_spark.archive.conditions.evaluation import ConditionError, Deletion, logged_deletion, remaining_rows
+from forebay_spark.archive.conditions.evaluation import Deletion, logged_deletion, remaining_rows
 from forebay_spark.archive.files import UNIQUE_NAME
 from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.schemas.settings import TableOptions
-from forebay_spark.archive.table import COMMIT_NAME, LOG, read_entries
+from forebay_spark.archive.table import COMMIT_NAME, LOG, read_entries, table_schema
 from forebay_spark.archive.upgrades import move_rejected_rows
+from forebay_spark.errors import ConditionError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
 from forebay_spark.storage.base import ConflictError
@@ -42,12 +43,12 @@ class RejectedRows:
         """Repeat the table's DELETE statements on the rows that were set aside for violating its constraints.
 
         Each call handles the statements committed since the previous call. The first call handles all that are still in
-        the Delta log. A statement whose condition is ambiguous or cannot be evaluated is skipped with a warning.
+        the Delta log. A statement whose condition is ambiguous, unchecked or invalid is skipped with a warning.
         """
         versions = range(self._followed + 1, table.version() + 1)
         for version, commit, modified in self._deletions(versions) if next(self._files(), None) else ():
             try:
-                self.delete(table, logged_deletion(commit, modified))
+                self.delete(table, logged_deletion(commit, modified, table_schema(table)))
             except ConditionError:  # its text is personal data, and stays out of the log
                 log.warning(
                     "the DELETE of version %d cannot be applied to the rejected rows: repeat it with delete_rows",
@@ -59,6 +60,21 @@ class RejectedRows:
         """Delete the rows that a DELETE matches from the files of rejected rows, and return how many."""
         rules = cache(partial(TableOptions().rows, table))
         return sum(self._delete_from(file, queue, rules(queue), deletion) for queue, file in self._files())
+
+    def count(self, table: DeltaTable, deletion: Deletion) -> int:
+        """Return the number of rejected rows that a DELETE matches, and delete none."""
+        rules, count = cache(partial(TableOptions().rows, table)), 0
+        for queue, file in self._files():
+            if rows := self._read(file)[0]:
+                count += _remaining(rows, queue, rules(queue), deletion).false_count
+        return count
+
+    def _read(self, file: Location) -> tuple[pa.Table | None, str]:
+        try:
+            data, version = self._storage.read_versioned(file)
+            return pq.read_table(pa.BufferReader(data)), version
+        except FileNotFoundError, pa.ArrowInvalid:  # a task is still writing it, or was killed
+            return None, ""
 
     def _deletions(self, versions: range) -> Iterator[tuple[int, Mapping[str, Any], float]]:
         """Yield the version, `commitInfo` and time of each DELETE commit in a range of table versions.
@@ -81,10 +97,8 @@ class RejectedRows:
     def _delete_from(self, file: Location, queue: str, rules: TableRows, deletion: Deletion) -> int:
         while True:
             with suppress(ConflictError):  # another job has deleted other rows, which must not return
-                try:
-                    data, version = self._storage.read_versioned(file)
-                    rows = pq.read_table(pa.BufferReader(data))
-                except FileNotFoundError, pa.ArrowInvalid:  # a task is still writing it, or was killed
+                rows, version = self._read(file)
+                if rows is None:
                     return 0
                 kept = rows.filter(_remaining(rows, queue, rules, deletion)) if len(rows) else rows
                 if not len(kept):
@@ -106,7 +120,7 @@ def _remaining(rows: pa.Table, queue: str, rules: TableRows, deletion: Deletion)
     complete = conform(with_columns(batch, partition | filled), rules.schema)
     if rules.event_time:
         complete = with_columns(complete, {"date": rules.dates(complete)})
-    stays = pa.array(remaining_rows(pa.table(complete), deletion.condition))
+    stays = pa.array(remaining_rows(pa.table(complete), deletion.condition.sql))
     if deletion.until_ms is not None:
         stays = pc.or_(stays, pc.greater(batch["timestamp"].cast(pa.int64()), deletion.until_ms * 1000))
     return stays

@@ -1,144 +1,99 @@
-"""Warns if the SQL condition of a deletion may not select the rows that the user means."""
+"""Finds the reasons why the condition of a deletion may not select exactly the rows that the user means.
 
-import logging
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
-from functools import partial
+A *doubt* concerns rows that the condition selects, and a *miss* rows that it does not. Each is a text with a remedy.
+"""
 
-import pyarrow as pa  # type: ignore[import-untyped]
+from collections import Counter
+from collections.abc import Sequence
+from functools import cached_property
+
 from deltalake import DeltaTable
 
 from forebay.util.plurals import Count
-from forebay_spark.archive.conditions.dialects import known_differences
-from forebay_spark.archive.conditions.evaluation import find_doubts, remaining_rows
-from forebay_spark.archive.conditions.text import Reading, has_array_subscript, used_names
+from forebay_spark.archive.conditions.evaluation import CheckedCondition, Condition, Deletion
+from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.backfill_preview import BackfillPreview
-from forebay_spark.archive.erasure.near_misses import NearMisses
+from forebay_spark.archive.erasure.near_misses import DOUBTS, MISSES, NearMisses
 from forebay_spark.archive.erasure.older_rows import count_older_rows
-from forebay_spark.archive.erasure.row_filter import StoredFile, read_chunks
-from forebay_spark.archive.erasure.scanning import scan
+from forebay_spark.archive.erasure.rejected_rows import RejectedRows
 from forebay_spark.archive.schemas.history import SchemaHistory
 from forebay_spark.archive.table import TableFile, table_files, table_schema
-from forebay_spark.archive.tasks import INTERRUPTIONS
-from forebay_spark.storage import ArrowFiles
-
-log = logging.getLogger(__name__)
-
-MAX_QUOTED_LENGTH = 300
-OTHER_READINGS = {
-    Reading.TEXTUAL_ORDER: (
-        "the condition compares text with a number numerically, and the textual order would differ in %s: "
-        "quote the number to compare texts, or write try_cast(FIELD AS DOUBLE), and check with dry_run=True"
-    ),
-    Reading.NULL_ELEMENTS: (
-        "array_contains is false for an array that has a null and lacks the value, but null in Spark SQL, which would "
-        "differ in %s: add AND array_position(ARRAY, NULL) IS NULL to spare them, and check with dry_run=True"
-    ),
-}
 
 
-def review_condition(destination: Destination, table: DeltaTable, condition: str) -> None:
-    """Log warnings if a condition may not select the intended rows. Raises `ConditionError` if it is invalid."""
-    schema = table_schema(table)
-    doubts = find_doubts(schema, condition)
-    if doubts.unchecked:
-        log.warning(
-            "the condition has SQL that Forebay does not check, and that can mean something else than in Spark (%s): "
-            "count its rows with dry_run=True before you delete them",
-            "; ".join(doubts.unchecked)[:MAX_QUOTED_LENGTH],
-        )
-    for difference in known_differences(condition):
-        log.warning("unlike in Spark SQL, %s", difference)
-    if has_array_subscript(condition):
-        log.warning(
-            "ARRAY[N] counts from 1 here, but from 0 in Spark SQL: try_element_at(ARRAY, N) is the same in both"
-        )
-    with _failure_as_warning():
-        files = table_files(table, destination.root)
-        for reading in doubts.readings:
-            counts = scan(destination, files, partial(_count_differing, schema, condition, reading))
-            _warn_of_rows(OTHER_READINGS[reading], sum(counts))
-        for warning, count in NearMisses(schema, condition).count(destination, files).items():
-            _warn_of_rows(warning, count)
+class Review:
+    """Examines a table's rows for one condition. Methods raise `ForebayError` or `OSError`."""
 
+    def __init__(self, destination: Destination, log: DeltaLog, condition: CheckedCondition) -> None:
+        self._destination = destination
+        self._log = log
+        self._condition = condition
 
-def review_selection(destination: Destination, table: DeltaTable, files: Sequence[TableFile], condition: str) -> str:
-    """Check whether a DELETE condition matches some rows only because a column was never filled in for them.
-
-    This happens if the column was added later and no backfill has computed it from the message bodies. Return an error
-    text if such rows are found, or else "". Log a warning if the check itself fails, or if the correct value of a
-    matching row cannot be determined.
-    """
-    with _failure_as_warning("a backfill would spare some of the selected rows"):
-        history = SchemaHistory.from_properties(table.metadata().configuration)
-        preview = BackfillPreview(table_schema(table), history, condition).run(destination, files)
-        for column, count in preview.undecided.items():
-            log.warning(
-                "the condition selects %s with null from before the column %s, whose value cannot be checked: "
-                "if the column is computed, a backfill may spare such rows",
-                f"{Count(count, 'row'):,}",
-                column,
+    def doubts(self, candidates: Sequence[TableFile]) -> list[str]:
+        """Return the doubts about the rows that the condition selects, all of which are in `candidates`."""
+        doubts = self._describe(DOUBTS)
+        with self._log.latest() as table:
+            preview = BackfillPreview(table_schema(table), _history(table), self._condition)
+            doubts += self._disputed_rejected_rows(table)
+        effect = preview.run(self._destination, candidates)
+        if effect.spared:
+            doubts.append(
+                f"the condition selects at least {_rows(effect.spared)} only because a column lacks the value that "
+                f"the body has: {self._backfill(*sorted(effect.filled))}"
             )
-        if preview.spared:
-            columns = " ".join(f"--column {name}" for name in sorted(preview.filled))
-            return (
-                f"the condition selects at least {Count(preview.spared, 'row'):,} only because a column lacks the "
-                f"value that the body has: run forebay spark backfill --output {destination.root} {columns}, and call "
-                "delete_rows again. If the stored values are right, as after your own UPDATE, pass force=True instead"
-            )
-    return ""
-
-
-def _warn_of_rows(warning: str, count: int) -> None:
-    if count:
-        log.warning(warning, f"{Count(count, 'row'):,}")
-
-
-@contextmanager
-def _failure_as_warning(question: str = "the condition misses rows") -> Iterator[None]:
-    try:
-        yield
-    except INTERRUPTIONS:
-        raise
-    except Exception as error:  # noqa: BLE001 - a review reads files and bodies that the deletion does not need
-        log.warning("cannot tell whether %s: %s", question, str(error) or type(error).__name__)
-
-
-def _count_differing(
-    schema: pa.Schema, condition: str, reading: Reading, access: ArrowFiles, files: Sequence[TableFile]
-) -> Iterator[int]:
-    for chunk in read_chunks(access, schema, list(map(StoredFile.of, files)), [condition]):
-        rows = pa.Table.from_batches([batch for _, batch in chunk])
-        differs = remaining_rows(rows, condition) != remaining_rows(rows, condition, reading)
-        yield int(differs.sum())
-
-
-@_failure_as_warning()
-def review_older_rows(destination: Destination, table: DeltaTable, condition: str) -> None:
-    """Warn if a deletion may have missed rows archived before a column in its condition existed.
-
-    The check parses message bodies, so call it after the deletion.
-    """
-    history = SchemaHistory.from_properties(table.metadata().configuration)
-    files = table_files(table, destination.root)
-    unfilled, undecided = count_older_rows(destination, history, files, used_names(condition))
-    for column, count in unfilled.items():
-        log.warning(
-            "the condition cannot examine %s from before the column %s, whose value is only in the body: "
-            "run forebay spark backfill --output %s --column %s, and call delete_rows again",
-            f"{'at least ' if column in undecided else ''}{Count(count, 'row'):,}",
-            column,
-            destination.root,
-            column,
+        doubts += (
+            f"the condition selects {_rows(count)} with null from before the column {column}, whose value cannot be "
+            f"checked: if the column is computed, {self._backfill(column)}"
+            for column, count in effect.undecided.items()
         )
-    for column, count in undecided.items():
-        log.warning(
-            "the condition finds null in %s from before the column %s: unless you have done so, run forebay spark "
-            "backfill --output %s --column %s, and call delete_rows again. "
-            "Select rows without a body by another column",
-            f"{Count(count, 'row'):,}",
-            column,
-            destination.root,
-            column,
+        return doubts
+
+    def misses(self) -> list[str]:
+        """Return the reasons why the condition has missed rows, or may have.
+
+        This parses the bodies of older rows, so call it after the deletion.
+        """
+        misses = self._describe(MISSES)
+        with self._log.latest() as table:
+            history, files = _history(table), table_files(table, self._destination.root)
+        unfilled, undecided = count_older_rows(self._destination, history, files, self._condition.names)
+        misses += (
+            f"the condition cannot examine {'at least ' if column in undecided else ''}{_rows(count)} from before the "
+            f"column {column}, whose value is only in the body: {self._backfill(column)}"
+            for column, count in unfilled.items()
         )
+        misses += (
+            f"the condition finds null in {_rows(count)} from before the column {column}: unless you have done so, "
+            f"{self._backfill(column)}. Select rows without a body by another column"
+            for column, count in undecided.items()
+        )
+        return misses
+
+    @cached_property
+    def _near_misses(self) -> Counter[str]:
+        with self._log.latest() as table:
+            schema, files = table_schema(table), table_files(table, self._destination.root)
+        return NearMisses(schema, self._condition).count(self._destination, files)
+
+    def _describe(self, findings: Sequence[str]) -> list[str]:
+        return [finding % _rows(self._near_misses[finding]) for finding in findings if self._near_misses[finding]]
+
+    def _disputed_rejected_rows(self, table: DeltaTable) -> list[str]:
+        if self._condition.sql == self._condition.spark_sql:
+            return []
+        disputed = Deletion(Condition("", self._condition.disputed()))
+        count = RejectedRows(self._destination.storage, self._destination.root).count(table, disputed)
+        text = f"Spark SQL would decide otherwise about {Count(count, 'rejected row'):,}: select the rows by their keys"
+        return [text] if count else []
+
+    def _backfill(self, *columns: str) -> str:
+        options = " ".join(f"--column {name}" for name in columns)
+        return f"run forebay spark backfill --output {self._destination.root} {options}, and call delete_rows again"
+
+
+def _history(table: DeltaTable) -> SchemaHistory:
+    return SchemaHistory.from_properties(table.metadata().configuration)
+
+
+def _rows(count: int) -> str:
+    return f"{Count(count, 'row'):,}"

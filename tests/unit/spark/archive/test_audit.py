@@ -8,8 +8,10 @@ import pytest
 
 from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
+from forebay_spark.archive.conditions.evaluation import Condition
 from forebay_spark.archive.delta import commit_copies
 from forebay_spark.archive.destination import Destination, RulesChangedError
+from forebay_spark.archive.erasure.deletion import TableDeletion
 from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.schemas.backfill import Backfill
 from forebay_spark.archive.schemas.changes import apply_options
@@ -234,10 +236,17 @@ def test_overwritten_deletion_is_repeated(table, ledger, tmp_path):
 def test_deletion_that_an_optimize_overwrites_is_repeated_without_later_messages(table, ledger, ending):
     commit_rows(table, ledger, [1, 2])
     with overwriting(table, lambda other: other.optimize.compact()):
-        delete_rows(table.root, f"position % 2 = 1{ending}")
+        delete_rows(table.root, f"position IN (1, 3){ending}")
         commit_rows(table, ledger, [3], seconds=0.000001)
     assert positions(table) == [0, 1, 2, 3]
     assert (gaps(table), positions(table)) == ([], [0, 2, 3])
+
+
+def test_overwritten_deletion_of_an_earlier_release_becomes_a_gap_if_its_condition_is_unchecked(table, job, ledger):
+    commit_rows(table, ledger, [1, 2])
+    with overwriting(table, lambda other: other.optimize.compact()) as version:
+        TableDeletion(table, job.log, Condition("position % 2 = 1", "position = 1")).run()
+    assert (gaps(table), positions(table)) == ([("changeLost", version, 0, ())], [0, 1, 2])
 
 
 def test_backfill_that_an_optimize_overwrites_becomes_a_gap(table, job, ledger):

@@ -1,30 +1,27 @@
 """`delete_rows` commits beside a busy archive, and leaves no copies if it fails."""
 
-import re
 import shutil
 from dataclasses import replace
 from datetime import UTC, datetime
 from decimal import Decimal
-from pathlib import Path
 
-import numpy as np
 import pyarrow as pa
 import pytest
 
 from forebay.api.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
-from forebay_spark.archive.conditions.evaluation import remaining_rows
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.deletion import TableDeletion
 from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.progress import ArchiveError
-from forebay_spark.archive.table import table_files, table_schema
+from forebay_spark.archive.table import table_schema
 from forebay_spark.archive.tasks import run_here
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import DAY, append_to_table, create_with_rows, row
 from support.spark.archives import committed_bodies, delta_table, table_rows
+from support.spark.conditions import checked, selected
 from support.spark.ledgers import commit_rows, open_ledger
 from support.spark.tables import before_first_commit
 
@@ -39,7 +36,7 @@ def table(tmp_path):
 
 
 def delete(table, condition, run_tasks):
-    return TableDeletion(replace(table, run_tasks=run_tasks), DeltaLog(table), condition).run()
+    return TableDeletion(replace(table, run_tasks=run_tasks), DeltaLog(table), checked(table.root, condition)).run()
 
 
 def positions(table):
@@ -54,7 +51,7 @@ def test_each_file_is_rewritten_once_while_matching_rows_keep_arriving(table):
         commit_rows(table, ledger, [10 * len(rewritten), 10 * len(rewritten) + 1])
         return run_here(tasks)
 
-    assert delete(table, "position % 2 = 0", run) == 4
+    assert delete(table, "position IN (0, 2, 4, 30, 40)", run) == 4
     assert (positions(table), len(rewritten), len(set(rewritten))) == ([1, 3, 31, 40, 41], 4, 4)
 
 
@@ -72,7 +69,7 @@ def test_failed_attempt_leaves_no_copies(table, tmp_path):
 
     before = set(tmp_path.rglob("*.parquet"))
     with pytest.raises(OSError, match="executor"):
-        delete(table, "position % 2 = 0", fail)
+        delete(table, "position IN (0, 2, 4, 30, 40)", fail)
     assert set(tmp_path.rglob("*.parquet")) == before
 
 
@@ -80,13 +77,13 @@ def test_failed_attempt_leaves_no_copies(table, tmp_path):
     ("condition", "remaining"),
     [
         ("date < '2026-03-02'", [4]),
-        ("body = '1' OR store = 'eu'", [0, 2, 3, 4]),
-        ("timestamp >= '2026-03-02T00:00:00Z' OR \"position\" = '3'", [0, 1, 2]),
+        ("try_cast(body AS STRING) = '1' OR store = 'eu'", [0, 2, 3, 4]),
+        ("timestamp >= '2026-03-02T00:00:00Z' OR `position` = 3", [0, 1, 2]),
         ("store IS NULL AND NOT position BETWEEN 1 AND 3", [1, 2, 3]),
         ("store <> 'eu'", [0, 1, 2, 3, 4]),
     ],
 )
-def test_condition_means_what_it_does_in_deltalake(table, condition, remaining):
+def test_condition_on_the_standard_columns_deletes_its_rows(table, condition, remaining):
     assert delete_rows(table.root, condition) == 5 - len(remaining)
     assert positions(table) == remaining
 
@@ -143,67 +140,37 @@ MEANINGS = [
     ("headers.ID = 42", [0]),
     ("headers['user'] = 'a = 1' -- it's [0]", [1]),
     ("customer.id = 8", [2]),
-    ("array_contains(tags, 'a') OR tags[1] = 'b'", [0, 1]),
+    ("array_contains(tags, 'a') OR try_element_at(tags, 1) = 'b'", [0, 1]),
     ("try_cast(body AS STRING) LIKE '%ann%'", [0]),
     ("TOTAL = 2;", [1]),
     ("total < 1.5", [0]),
     ("total = 1.5", []),
-    ("total - 1 = 1 AND total <> 1 + 2", [1]),
-    ("total < '10'", [0, 1]),
     ("code = 42", [0]),
     ("42 = code", [0]),
     ("code NOT IN (42, 43)", [1, 2]),
     ("weight IN (1, 2) AND weight = 1", [0]),
     ("date < timestamp '2026-03-01T12:00:00'", [0, 1, 2]),
-    ("share = 0.1 AND 0.2 = share * 2 AND share IN (0.1, NULL) AND NOT(abs(share) > (0.1))", [0]),
-    ("paid = 1 AND paid <> 'false'", [0]),
-    ("headers['vip'] = true OR total = TRUE", [0, 2]),
-    ("(share = 0.1) = true AND (CASE WHEN share = 0.1 THEN 1 END) = 1", [0]),
+    ("share = 0.1 AND share IN (0.1, NULL) AND NOT(share > 0.1)", [0]),
     ("wide > 12345678901234567890.12", [2]),
     ("code IN (42, 'x')", [0, 2]),
     ("code BETWEEN 5 AND 100; -- not x", [0, 1]),
-    ("NOT(code) < 5", [0, 1]),
+    ("NOT code < 5", [0, 1]),
     ("born < 2020", [0]),
     ("born BETWEEN 2020 AND 2030", [1]),
     ("born < 5 OR born < 20200101", []),
-    ("timestamp BETWEEN 0 AND '9999-12-31' AND date = 20513", [0, 1, 2]),
     ("timestamp BETWEEN '2026-01-01' AND '9999-12-31'", [0, 1, 2]),
     ("ends < TIMESTAMP '2027-01-01' OR total < 0", [1]),
     ("share IS DISTINCT FROM 0.1", [1, 2]),
     ("(paid IS DISTINCT FROM true) AND total = 2", [1]),
     ("total = 2 AND code IS DISTINCT FROM 'x AND y'", [1]),
-    ("try_element_at(tags, 1) = 'b' AND element_at(headers, 'ID') = '042'", [1]),
-    ("array_has_any([0], [total - 1])", [0]),
-    ("(share)IN(0.1)", [0]),
     ("total IN (1, 3000000000) OR wide = 100000000000000000000000000000", [0]),
-    ("abs(abs(abs(abs(share)))) = 0.1", [0]),
-    ("CASE WHEN paid THEN share END = 0.1", [0]),
-    ("paid IS NOT DISTINCT FROM 0.1 = share", [0, 1, 2]),
-    ("code = 42 = true", [0]),
-    ("(0.1) = share AND share = ((0.1)) AND -share = - 0.1", [0]),
-    ("coalesce(share, 0.5) = 0.1 AND total * 0.1 < 0.10000000001", [0]),
     ("code IN (42, born) AND share BETWEEN share AND 0.1", [0]),
     ("code BETWEEN code AND code", [0, 1, 2]),
-    ("total IS NOT NULL = paid", [0]),
-    ("NOT paid IS DISTINCT FROM true IS TRUE", [0]),
     ("total = 1 OR total = 3000000000", [0]),
     ("paid IS DISTINCT FROM true AND total = 2", [1]),
-    ("paid IS DISTINCT FROM ((((NULL)))) OR total = 2", [0, 1]),
-    ("code = 40 + 2 AND code = CAST(42 AS INT)", [0]),
-    ("code = total + 41 OR total + 40 IN (code, born)", [0]),
-    ("code > total", [0, 1]),
+    ("paid IS DISTINCT FROM NULL OR total = 2", [0, 1]),
     ("code BETWEEN 40 AND born", [1]),
-    ("coalesce(code, 0) = 42 OR nullif(code, 42) IS NULL", [0]),
-    ("share IN (0.1, weight + 5) AND 0.1 BETWEEN share AND weight + 1 AND share = 0.05 * 2", [0]),
-    ("coalesce(ends, '2020-01-01') < '2021-01-01' AND coalesce(date, '2020-01-01') > '2021-01-01'", [2]),
-    ("element_at(array_concat(tags, tags), 3) = 'a' AND position('2' IN code) = 2", [0]),
-    ("code NOT LIKE '0%' AND code ~ '^4' AND total >> 1 = 0", [0]),
-    (r"code IN (E'it\'s = 1', 42)", [0]),
-    ("position('2' IN (code)) = 2", [0]),
-    ("code = 42OR total = 5", [0]),
-    ("(total, code) IN ((1, 42), (2, 42)) OR (total, code) = (2, 42)", [0]),
-    ("(share, paid) = (0.1, 1)", [0]),
-    ("array_contains([code], 42)", [0]),
+    ("code NOT LIKE '0%' AND paid", [0]),
 ]
 
 
@@ -219,23 +186,8 @@ SKIPPING = ("TOTAL", "total <", "total = 1.5", "code IN (42, 'x')", "code BETWEE
 @pytest.mark.parametrize(("condition", "deleted"), meanings("headers.ID", *SKIPPING))
 def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, condition, deleted):
     shutil.copytree(people, tmp_path, dirs_exist_ok=True)
-    assert delete_rows(str(tmp_path), condition) == len(deleted)
+    assert delete_rows(str(tmp_path), condition, force=True) == len(deleted)
     assert table_rows(tmp_path, "position") == [(each,) for each in range(3) if each not in deleted]
-
-
-CONTEXTS = [
-    "CASE WHEN position >= 0 THEN {} END",
-    "CASE WHEN position >= 0 THEN {} ELSE false END",
-    "CASE WHEN position >= 0 THEN {} WHEN position < 0 THEN false END",
-    "CASE WHEN position < 0 THEN false ELSE {} END",
-    "CASE {} WHEN true THEN true END",
-    "CASE true WHEN {} THEN true END",
-    "coalesce({}, false)",
-    "coalesce(NULL, {})",
-    "array_has([{}], true)",
-    "CAST({} AS INT) = 1",
-    "{} IS TRUE",
-]
 
 
 @pytest.fixture(scope="module")
@@ -243,43 +195,12 @@ def matches(people):
     """Returns the positions of the people who match a condition."""
     rows = [row(position, **values) for position, values in enumerate(PEOPLE)]
     table = pa.Table.from_pylist(rows, table_schema(delta_table(people)))
-    return lambda condition: np.flatnonzero(~remaining_rows(table, condition)).tolist()
+    return lambda condition: selected(table, condition)
 
 
 @pytest.mark.parametrize(("condition", "deleted"), MEANINGS)
 def test_condition_matches_the_rows_that_its_author_means(matches, condition, deleted):
     assert matches(condition) == deleted
-
-
-@pytest.mark.parametrize(("condition", "deleted"), meanings("42 = code", "code BETWEEN 5", "share IS", "(share)IN"))
-def test_comparison_means_the_same_wherever_it_stands(matches, condition, deleted):
-    comparison = re.split(";| --", condition)[0]
-    # IS TRUE binds tighter than NOT and IS DISTINCT FROM, and would then apply to only a part.
-    is_divided = comparison.startswith("NOT") or "DISTINCT" in comparison
-    contexts = [each for each in CONTEXTS if not (each.endswith("IS TRUE") and is_divided)]
-    wrapped = [each.format(comparison) for each in contexts]
-    expected = f"position IN ({', '.join(map(str, [-1, *deleted]))})"
-    differs = " OR ".join(f"coalesce(({each}), false) <> ({expected})" for each in wrapped)  # one query is cheaper
-    assert not matches(differs), [each for each in wrapped if matches(each) != deleted]
-
-
-@pytest.mark.parametrize(
-    ("subject", "value", "deleted"),
-    [
-        ("code", "42", [0]),
-        ("42", "code", [0]),
-        ("share * 2", "0.2", [0]),
-        ("paid", "1", [0]),
-        ("wide", "12345678901234567890.13", [2]),
-        ("total", "3000000000", []),
-        ("headers['vip']", "true", [2]),
-        ("ends", "'9999-12-31'", [0]),
-        ("CASE code WHEN 42 THEN share END", "0.1", [0]),
-    ],
-)
-def test_case_compares_as_an_equality_does(matches, subject, value, deleted):
-    case = f"CASE {subject} WHEN NULL THEN false WHEN {value} THEN true END"
-    assert matches(case) == matches(f"{subject} = {value}") == deleted
 
 
 @pytest.mark.slow
@@ -291,17 +212,14 @@ def test_column_may_have_the_name_of_a_keyword(name):
         "{0} = 42",
         "42 = {0} AND {0} < 100",
         "order.{0} IN (42, 'y')",
-        "CASE WHEN {0} LIKE '4%' THEN {0} ELSE {0} END = 42",
-        "CASE order.{0} WHEN 42 THEN 42 = {0} END",
     ]
     for condition in conditions:
-        assert remaining_rows(rows, condition.format(name)).tolist() == [False, True, True], condition
+        assert selected(rows, condition.format(name)) == [0], condition
 
 
 def test_column_name_with_sharp_s_does_not_match_one_with_ss():
     rows = pa.table({"maße": [1, 2], "masse": [2, 1]})
-    assert remaining_rows(rows, "Maße = 1").tolist() == [False, True]
-    assert remaining_rows(rows, "Masse = 1").tolist() == [True, False]
+    assert (selected(rows, "Maße = 1"), selected(rows, "Masse = 1")) == ([0], [1])
 
 
 def nested(condition, levels):
@@ -311,32 +229,28 @@ def nested(condition, levels):
 @pytest.mark.parametrize(
     ("condition", "problem", "corrected", "deleted"),
     [
-        (" ;", "such as customer_id = 42", "code = 42", 1),
-        ("total > 0 ALSO code = 'x'", "check its keywords", "total > 0 OR code = 'x'", 3),
-        ("total > 0, code = 'x'", "check its keywords", "total > 0 AND code = 'x'", 0),
-        ("total > 0 LIMIT 1", "check its keywords", "total > 0", 2),
-        ("CASE code WHEN 42 THEN true", "check its keywords", "CASE code WHEN 42 THEN true END", 1),
-        ("total = 1) OR (total = 2", "and parentheses", "(total = 1) OR (total = 2)", 2),
-        ("total - 1", "boolean", "total - 1 > 0", 1),
-        ("42", "boolean", "code = 42", 1),
-        ("code = 4 2", "check its keywords", "code = 42", 1),
-        ("(total, code) IN (1, 42)", "2 with 1 values", "(total, code) IN ((1, 42))", 1),
+        (" ;", "such as customer_id = 42", "code = '42'", 1),
+        ("total > 0 ALSO code = 'x'", "0 ALSO code", "total > 0 OR code = 'x'", 3),
+        ("total > 0, code = 'x'", "0 , code", "total > 0 AND code = 'x'", 0),
+        ("total > 0 LIMIT 1", "0 LIMIT 1", "total > 0", 2),
+        ("total = 1) OR (total = 2", r"1 \) OR", "(total = 1) OR (total = 2)", 2),
+        ("42", "near `42`", "code = '42'", 1),
+        ("total < '10'", "with a value such as 42", "total < 10", 2),
         ("code = 042", "write '042' or '42'", "code = '042' AND total = 2", 1),
         ("code IN (7, +42)", r"write '\+42' or '42'", "code IN (7, '+42')", 0),
         ("date > 2026-03-01", "write a date as '2026-03-01'", "date > '2026-03-01'", 0),
-        ("date < 20260301", "write a date as '2026-03-01'", "date < '2026-03-01'", 0),
-        ("date > 2027", "write a date as '2027-01-01'", "date > '2027-01-01'", 0),
-        ("ends > 1893456000", "write a time as", "ends > '2030-01-01T00:00:00Z'", 1),
-        ("ends > 1893456000000", "write a time as", "ends > '2030-01-01T00:00:00Z'", 1),
-        ("0 <= total <= 1", "A <= B AND B <= C", "0 <= total AND total <= 1", 1),
-        ("total IN ()", "check its keywords", "total IN (1)", 1),
-        pytest.param("CASE " * 40 + "total", "check its keywords", "total = 1", 1, id="unfinished"),
-        pytest.param(nested("total = 1", 60), "35 levels", nested("code NOT BETWEEN 5 AND 7", 35), 2, id="deep"),
+        ("date < 20260301", "with a value such as '2026-03-01'", "date < '2026-03-01'", 0),
+        ("ends > 1893456000", "with a value such as '2026-03-01T12", "ends > '2030-01-01T00:00:00Z'", 1),
+        ("ends > 'soon'", "cannot apply the condition", "ends > '2030-01-01T00:00:00Z'", 1),
+        ("ends > now() + INTERVAL '1.5 years'", "a whole number", "ends > now() + INTERVAL '1800 months'", 1),
+        ("0 <= total <= 1", "total <= 1", "0 <= total AND total <= 1", 1),
+        ("total IN ()", "near `IN", "total IN (1)", 1),
+        pytest.param(nested("total = 1", 36), "35 levels", nested("total NOT BETWEEN 5 AND 7", 35), 2, id="deep"),
         pytest.param(nested("total = 1", 1000), "35 levels", "total = 1", 1, id="very deep"),
         ("tags[0] = 'a'", r"use try_element_at\(ARRAY, 1\)", "try_element_at(tags, 1) = 'a'", 1),
-        ("element_at(tags, 0) = 'a'", r"use try_element_at\(ARRAY, 1\)", "try_element_at(tags, 1) = 'a'", 1),
-        ("random() < 2", "use only the values of a row", "total < 2", 1),
-        ('code = "x"', "No field named x", "code = 'x'", 1),
+        ("try_element_at(tags, 0) = 'a'", r"use try_element_at\(ARRAY, 1\)", "try_element_at(tags, 1) = 'a'", 1),
+        ("customer.ID = 7", "no field ID in this letter case", "customer.id = 7", 1),
+        ('code = "x"', "a text needs single quotes", "code = 'x'", 1),
     ],
 )
 def test_doubtful_condition_deletes_nothing_until_it_is_corrected(
@@ -352,24 +266,20 @@ def test_doubtful_condition_deletes_nothing_until_it_is_corrected(
 @pytest.mark.slow
 def test_long_conditions_are_applied(matches):
     assert matches(f"code IN ({', '.join(map(str, range(10_000)))})") == [0]
-    assert matches(f"CASE code {' '.join(f'WHEN {number} THEN true' for number in range(1000))} END") == [0]
-    assert matches(" OR ".join(f"code = {number}" for number in range(1000))) == [0]
+    assert matches(" OR ".join(f"code = {number}" for number in range(3000))) == [0]
+    assert matches(" AND ".join(f"code <> {number}" for number in range(300))) == [1, 2]
 
 
-def test_dry_run_counts_the_rows_and_warns_only_of_a_subscript_that_differs_in_spark(people, caplog):
+def test_dry_run_counts_the_rows(people, caplog):
     assert delete_rows(str(people), "try_element_at(tags, 1) = 'b' OR headers[ 'user' ] = '[1]'", dry_run=True) == 1
     assert not caplog.text
-    assert delete_rows(str(people), "tags[1] IS NOT NULL", dry_run=True) == 2
-    assert "from 0 in Spark SQL" in caplog.text
     assert delta_table(people).version() == 0
 
 
-def test_files_that_a_plain_comparison_rules_out_are_not_read(people, tmp_path):
-    shutil.copytree(people, tmp_path, dirs_exist_ok=True)
-    for file in table_files(delta_table(tmp_path), Location.of(tmp_path)):
-        if file.positions != range(1):
-            Path(file.location.path).unlink()
-    assert delete_rows(str(tmp_path), "total IN (1, 5) AND date < '2026-04-01'") == 1
+def test_files_that_a_plain_comparison_rules_out_are_not_searched(people):
+    table = Destination.open(Location.of(people), None)
+    deletion = TableDeletion(table, DeltaLog(table), checked(people, "total IN (1, 5) AND date < '2026-04-01'"))
+    assert [file.positions for file in deletion.candidates(delta_table(people))] == [range(1)]
 
 
 def test_invalid_condition_and_append_only_table_are_refused(table, tmp_path):

@@ -1,4 +1,4 @@
-"""Each recipe of the manual finds a person's data as libraries write it, or warns that it does not."""
+"""Each recipe of the manual finds a person's data as libraries write it, or reports that it does not."""
 
 import gzip
 import json
@@ -17,6 +17,7 @@ from forebay_spark.archive import delete_rows
 from forebay_spark.archive.columns import full_schema
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.schemas.rows import TableRows
+from forebay_spark.errors import MissedRowsError, OptionError
 from forebay_spark.runtime.locations import Location
 from support.common.environment import CHECKOUT
 from support.spark.archive_files import create_with_rows, row
@@ -75,16 +76,20 @@ def test_recipe_either_finds_the_person_or_warns(tmp_path, caplog, library):
     for recipe in RECIPES:
         caplog.clear()
         count = delete_rows(str(tmp_path), recipe, dry_run=True)
-        assert "cannot tell" not in caplog.text
         assert (count, bool(caplog.text)) in [(1, False), (0, True)], recipe
         assert count or library != "msgspec", recipe
-    assert delete_rows(str(tmp_path), " OR ".join(RECIPES)) == 1
+    assert delete_rows(str(tmp_path), " OR ".join(RECIPES), force=True) == 1
 
 
-def test_header_that_was_sent_as_bytes_is_found_as_the_warning_advises(tmp_path, caplog):
+def test_header_that_was_sent_as_bytes_is_found_as_the_error_advises(tmp_path, caplog):
     create(tmp_path, msgspec.json.encode, str.encode)
-    assert delete_rows(str(tmp_path), f"headers['user'] = '{NAME}'") == 0
-    assert "misses 1 row with its value in a header" in caplog.text
-    caplog.clear()
+    with pytest.raises(MissedRowsError, match="misses 1 row with its value in a header"):
+        delete_rows(str(tmp_path), f"headers['user'] = '{NAME}'")
     assert delete_rows(str(tmp_path), f"headers['user'] IN ('{NAME}', 'am9zw6krc2hvcA==')") == 1
     assert not caplog.text
+
+
+def test_row_that_is_selected_only_because_of_an_escape_stops_the_deletion(tmp_path):
+    create(tmp_path, ENCODERS["json"])
+    with pytest.raises(OptionError, match="selects 3 rows only because the body has JSON escapes"):
+        delete_rows(str(tmp_path), f"NOT contains(try_cast(body AS STRING), '{NAME}')")

@@ -124,3 +124,10 @@ def test_column_that_was_added_later_is_read_from_the_bodies_of_rejected_rows(ta
     apply_options(table, DeltaLog(table), TableOptions(BodySchema(parse_schema("id INT"))), ["orders"])
     assert delete_rows(table.root, "id = 42") == 1
     assert rejected(tmp_path) == [2, 3, 4, 5, 7, 8]
+
+
+def test_rejected_row_that_spark_would_not_select_stops_the_deletion(table, tmp_path):
+    condition = "position > 1 AND address <> 42"
+    with pytest.raises(OptionError, match="decide otherwise about 4 rejected rows"):
+        delete_rows(table.root, condition)
+    assert delete_rows(table.root, condition, force=True) == 4

@@ -81,7 +81,7 @@ def test_random_condition_has_the_same_effect_in_tasks(tmp_path, caplog, seed):
         ("customer = 42", ("MAX_PARSED_BYTES", 1), "finds null in 3 rows"),
         ("customer IS NULL", ("ROW_GROUP_BYTES", 10**9), "selects at least 3 rows"),
         ("customer IS NULL", ("ROW_GROUP_BYTES", 1), "selects at least 1 row"),
-        ("CAST(body AS STRING) LIKE '%42%'", ("MAX_PARSED_ROWS", 1), "cannot search 1 row"),
+        ("try_cast(body AS STRING) LIKE '%42%'", ("MAX_PARSED_ROWS", 1), "cannot search 1 row"),
     ],
 )
 def test_warnings_and_refusals_are_the_same_in_tasks(tmp_path, caplog, monkeypatch, condition, limit, expected):
@@ -94,8 +94,8 @@ def test_warnings_and_refusals_are_the_same_in_tasks(tmp_path, caplog, monkeypat
     assert executors.jobs
 
 
-@pytest.mark.parametrize("start", ["body LIKE", "body not ilike", "(body) LIKE", "CAST(`body` AS STRING) LIKE"])
-def test_pattern_on_the_body_warns_of_a_row_that_has_none(tmp_path, caplog, start):
+@pytest.mark.parametrize("start", ["try_cast(`body` AS STRING) LIKE", "lower(try_cast(BODY as string)) ILIKE"])
+def test_pattern_on_the_body_reports_a_row_that_has_none(tmp_path, caplog, start):
     (table := tmp_path / "table").mkdir()
     create(table, [order(0, 42), row(1, body=None)], FIRST, SECOND)
     assert "cannot search 1 row" in str(erase(table, f"{start} '%42%'", caplog))
@@ -121,7 +121,7 @@ class CancellingExecutors(FakeExecutors):
     [
         pytest.param("customer = 42 OR position = 1", id="by a column"),
         "customer IS NULL",
-        "CAST(body AS STRING) LIKE '%42%'",
+        "try_cast(body AS STRING) LIKE '%42%'",
     ],
 )
 def test_cancelling_any_job_ends_the_deletion_and_the_error_reports_deleted_rows(tmp_path, caplog, condition):
