@@ -79,7 +79,6 @@ spec:
   targetRef: {kind: Store, name: plant}
   archive:
     queues: [readings]
-    format: delta
     bodySchema: device STRING, number BIGINT, time TIMESTAMP, celsius DOUBLE
     eventTime: time
     interval: 5s

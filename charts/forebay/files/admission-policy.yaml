@@ -11,7 +11,6 @@ matchConstraints:
     - UPDATE
     resources:
     - announcers
-    - compactions
     - conduitnodes
     - outfeeds
     - routers
@@ -56,14 +55,6 @@ validations:
   messageExpression: '"Outfeed/" + string(object.metadata.name) + ": spec.restoreFrom.allowEmpty: is true, so a mistyped location
     starts the Outfeed without its data; remove it once the first backup exists, or add the annotation `forebay.dev/ignore-warnings:
     spec.restoreFrom.allowEmpty`"'
-- expression: request.kind.kind != "Compaction" || "spec.archive.format" in variables.ignored || !(has(variables.spec.archive)
-    && !(has(variables.spec.archive) && has(variables.spec.archive.format) || has(variables.spec.archive) && has(variables.spec.archive.bodySchema)
-    || has(variables.spec.archive) && has(variables.spec.archive.protobuf) || has(variables.spec.archive) && has(variables.spec.archive.retention)
-    || has(variables.spec.archive) && has(variables.spec.archive.additionalStores) && variables.spec.archive.additionalStores.exists(item,
-    true) || has(variables.spec.output) && variables.spec.output.matches("^(abfss?|gs):")))
-  messageExpression: '"Compaction/" + string(object.metadata.name) + ": spec.archive.format: is not set, so a new archive
-    is plain Parquet, whose queries can fail or see rows twice during a run; set it to delta, or to parquet for an existing
-    Parquet archive"'
 - expression: request.kind.kind != "ScheduledBackup" || "spec.exclusive" in variables.ignored || !((!(has(variables.spec.exclusive))
     || has(variables.spec.exclusive) && variables.spec.exclusive == false) && (variables.applied != '' || size(variables.owned)
     > 0) && !(variables.applied.contains("\"exclusive\":") || variables.owned.exists(fields, "f:exclusive" in fields)) &&

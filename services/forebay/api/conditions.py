@@ -5,7 +5,6 @@ are named as in manifests, relative to the spec; `a.b` refers to a nested field.
 """
 
 import json
-import re
 from dataclasses import dataclass
 from typing import Any, Protocol
 
@@ -64,24 +63,6 @@ class Equals:
     def cel(self) -> str:
         """The condition as a CEL expression."""
         return f"{Has(self.field).cel} && {SPEC}.{self.field} == {json.dumps(self.value)}"
-
-
-@dataclass(frozen=True)
-class Matches:
-    """A condition that holds if a text field of the spec contains a match of a regular expression."""
-
-    field: str
-    pattern: str
-
-    def holds(self, resource: Resource) -> bool:
-        """Return whether the condition is true for a resource."""
-        text = _value(resource, self.field)
-        return text is not None and re.search(self.pattern, text) is not None
-
-    @property
-    def cel(self) -> str:
-        """The condition as a CEL expression."""
-        return f"{Has(self.field).cel} && {SPEC}.{self.field}.matches({json.dumps(self.pattern)})"
 
 
 @dataclass(frozen=True)

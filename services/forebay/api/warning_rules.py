@@ -15,7 +15,6 @@ from forebay.api.conditions import (
     Equals,
     Has,
     Lists,
-    Matches,
     Not,
     Unchosen,
 )
@@ -106,20 +105,6 @@ DEFAULTS = (
     ),
     _empty_start("Store"),
     _empty_start("Outfeed"),
-    WarningRule(
-        "Compaction",
-        "archive.format",
-        AllOf(
-            Has("archive"),
-            Not(
-                *(Has(f"archive.{field}") for field in ("format", "bodySchema", "protobuf", "retention")),
-                Lists("archive.additionalStores"),
-                Matches("output", "^(abfss?|gs):"),
-            ),
-        ),
-        "is not set, so a new archive is plain Parquet, whose queries can fail or see rows twice during a run",
-        "set it to delta, or to parquet for an existing Parquet archive",
-    ),
     WarningRule(
         "ScheduledBackup",
         "exclusive",
