@@ -22,6 +22,7 @@ from forebay.client.store.client import Store
 from forebay.client.urls import is_url
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import PermissionDeniedError, ServiceError, UnavailableError
+from forebay.util.private_sockets import private_address
 
 T = TypeVar("T")
 Call = Callable[[Store], Awaitable[T]]
@@ -109,7 +110,9 @@ class StoreConnection:
             self._stop()
 
     async def _connect(self) -> Store:
-        return Store.connect(self.endpoint.address, self.endpoint.tls)
+        # Spark has no login to give, so it uses the private socket of a local Store that requires one.
+        address = self.endpoint.address if self.endpoint.tls else private_address(self.endpoint.address)
+        return Store.connect(address, self.endpoint.tls)
 
     async def _disconnect(self) -> None:
         tasks = asyncio.all_tasks() - {asyncio.current_task()}

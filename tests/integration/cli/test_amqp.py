@@ -11,6 +11,7 @@ from forebay.client import Store
 from forebay.console.source import Ref
 from forebay.console.urls import item_url
 from forebay.util.private_sockets import private_address
+from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from integration.cli.command import forebay
 from support.common.console import console_session
 from support.common.environment import CHECKOUT
@@ -85,3 +86,14 @@ async def test_imported_broker_serves_its_application_and_the_console_shows_it(t
             channel.basic_consume("keyed", print, consumer_tag="billing")
             url = item_url(Ref("Store", "default", "main").part("StoreQueue", "keyed"))
             await visitor.sees(url, f"{key} 2", "a message that billing has not acknowledged")
+
+
+async def test_spark_reaches_a_store_that_requires_a_login_through_its_private_socket(tmp_path, monkeypatch):
+    def queue_count():
+        with StoreConnection(StoreEndpoint(site.address("main"))) as connection:
+            return len(connection.call(lambda store: store.queues()))
+
+    await forebay("import", EXPORT, "--to", tmp_path, "--protect")
+    async with serving(tmp_path) as site:
+        monkeypatch.setenv("FOREBAY_DATA", str(site.data))
+        assert await asyncio.to_thread(queue_count)
