@@ -30,6 +30,9 @@ DOUBTFUL = [
     (r"name = 'a\n'", "name LIKE 'a_n'"),
     ("try_cast(body AS STRING) IS NULL", "position IN (0)"),
     ("try_cast(note AS DOUBLE) IS NULL", "note = 'x'"),
+    ("code NOT IN (7, '042')", "code NOT IN ('7', '042')"),
+    ("big NOT IN (9007199254740993, 1e0)", "big NOT IN (9007199254740993, 1)"),
+    ("try_cast(level AS DOUBLE) > 100", "level = '-nan'"),
 ]
 """Conditions that select a row of `create_differing` which Spark SQL does not select, each with one that agrees."""
 
@@ -38,8 +41,10 @@ def create_differing(path):
     """Create a table with values for which the checked language and Spark SQL differ."""
     rows = [
         row(0, code="42", name="2019-05-01", share=0.1, tags=["b", None], body=b"\xff", note=" 1d"),
-        row(1, code="042", name="042", tags=["b"], note="x"),
+        row(1, code="042", name="042", tags=["b"], note="x", big=2**53, level="-nan"),
         row(2, name="a\\n", note="2"),
     ]
-    columns = parse_schema("code STRING, name STRING, note STRING, share FLOAT, tags ARRAY<STRING>")
+    columns = parse_schema(
+        "code STRING, name STRING, note STRING, level STRING, big BIGINT, share FLOAT, tags ARRAY<STRING>"
+    )
     create_with_rows(Destination.open(Location.of(path), None), rows, columns=columns)

@@ -23,7 +23,7 @@ from forebay_spark.archive.conditions.syntax import (
     tokenize,
     unquote,
 )
-from forebay_spark.archive.conditions.values import ORDERINGS, Field, Kind, Value, spark_number
+from forebay_spark.archive.conditions.values import ORDERINGS, Field, Kind, Value, spark_list, spark_number
 from forebay_spark.errors import ConditionError
 
 MAX_DEPTH = 35
@@ -211,7 +211,7 @@ class Parser:
         with self._parentheses():
             while not items or self._accept(","):
                 items.append(self._comparable(subject, self._operand()))
-        return Membership(subject, items)
+        return Membership(*spark_list(subject, items)) if self._as_spark else Membership(subject, items)
 
     def _element_search(self, array: Field) -> Node:
         element = self._element(array, "1")

@@ -3,7 +3,7 @@
 Left alone, the engine converts both sides to a common type, and then selects wrong rows or fails:
 
 - It reads a literal with a fraction as a DOUBLE, which is not precise enough for long decimals or integers.
-- It treats -0.0 and 0.0 as different.
+- It treats -0.0 and 0.0 as different, and orders a NaN by its sign bit. In Spark, every NaN is the greatest number.
 - It reads a time as nanoseconds, which cover only the years 1678 to 2261.
 - It fails to compare a number with a text that is not numeric.
 
@@ -69,7 +69,7 @@ class Value(NamedTuple):
 def sides(field: Field, other: Field | Value, *, as_spark: bool) -> tuple[str, str]:
     """Return the SQL of both sides of a comparison, cast to matching types. Raises `ConditionError`."""
     if isinstance(other, Field):
-        return _without_negative_zero(field), _without_negative_zero(other)
+        return _normalized(field), _normalized(other)
     if other.kind is Kind.NULL:
         return field.sql, other.sql
     if other.kind is Kind.NUMBER:
@@ -94,9 +94,28 @@ def comparison(field: Field, operator: str, other: Field | Value, *, as_spark: b
 
 
 def spark_number(text: str, kind: str) -> str:
-    """Return the SQL that reads a text as a BIGINT or DOUBLE as Spark does, which allows spaces and a DOUBLE's `d`."""
+    """Return the SQL that reads a text as a BIGINT or DOUBLE as Spark does.
+
+    Spark allows spaces and a DOUBLE's suffix `d`, but not `-nan`.
+    """
     suffix = "[dDfF]?" if kind == "DOUBLE" else ""
-    return rf"try_cast(regexp_replace({text}, '^\s*(\S*[0-9.]){suffix}\s*$', '\1') AS {kind})"
+    pattern = rf"^\s*(?:(\S*[0-9.]){suffix}|[-+](?i:nan)|(\S+))\s*$"
+    return rf"try_cast(regexp_replace({text}, '{pattern}', '\1\2') AS {kind})"
+
+
+def spark_list(field: Field, items: list[Field | Value]) -> tuple[Field, list[Field | Value]]:
+    """Return the operands of `field IN (items)` as Spark reads them: the list's numbers decide one type for all."""
+    numbers = [item.sql for item in items if isinstance(item, Value) and item.kind is Kind.NUMBER]
+    if field.kind is Kind.TEXT and numbers:
+        name, kind = ("BIGINT", pa.int64()) if all(map(_is_bigint, numbers)) else ("DOUBLE", pa.float64())
+
+        def number(text: Field | Value) -> Field:
+            return Field.of(spark_number(text.sql, name), kind)
+
+        return number(field), [number(item) if item.kind is Kind.TEXT else item for item in items]
+    if field.type != pa.float64() and any("e" in each.lower() for each in numbers):
+        return Field.of(f"CAST({field.sql} AS DOUBLE)", pa.float64()), items
+    return field, items
 
 
 def _number_sides(field: Field, number: str) -> tuple[str, str]:
@@ -106,7 +125,7 @@ def _number_sides(field: Field, number: str) -> tuple[str, str]:
         return field.sql, f"'{number}'"
     if not pa.types.is_floating(field.type):
         return field.sql, _exact(number)
-    return _without_negative_zero(field), _floating(number, "FLOAT" if field.type == pa.float32() else "DOUBLE")
+    return _normalized(field), _floating(number, _float_name(field))
 
 
 def _spark_number_sides(field: Field, number: str) -> tuple[str, str]:
@@ -121,8 +140,14 @@ def _spark_number_sides(field: Field, number: str) -> tuple[str, str]:
     return _number_sides(Field.of(f"CAST({field.sql} AS DOUBLE)", pa.float64()) if is_widened else field, number)
 
 
-def _without_negative_zero(field: Field) -> str:
-    return f"({field.sql} + CAST(0 AS FLOAT))" if pa.types.is_floating(field.type) else field.sql
+def _normalized(field: Field) -> str:
+    if not pa.types.is_floating(field.type):
+        return field.sql
+    return f"nanvl({field.sql} + CAST(0 AS FLOAT), CAST('NaN' AS {_float_name(field)}))"
+
+
+def _float_name(field: Field) -> str:
+    return "FLOAT" if field.type == pa.float32() else "DOUBLE"
 
 
 def _floating(number: str, kind: str) -> str:

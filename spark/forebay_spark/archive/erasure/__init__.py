@@ -29,7 +29,8 @@ def delete_rows(
     Matching rows are also deleted from the files that hold the rows which violated a table constraint.
 
     The condition must be in the checked language that the manual lists. The call deletes only rows that Spark SQL would
-    select too, and raises an error if it cannot be sure that it has found all of them.
+    select too, and raises an error if it cannot be sure that it has found all of them. Dates, and times without an
+    offset, are in UTC, whatever the time zone of `spark`.
 
     Args:
         table: The path or URI of an archive's Delta table.

@@ -1,5 +1,6 @@
 """Conditions in the checked language delete exactly their rows. All others are refused."""
 
+import math
 import re
 import shutil
 from datetime import UTC, datetime, timedelta
@@ -18,7 +19,7 @@ from forebay_spark.runtime.locations import Location
 from support.common.environment import SEED, examples
 from support.spark.archive_files import START, create_with_rows, row
 from support.spark.archives import delta_table, table_rows
-from support.spark.conditions import DOUBTFUL, create_differing
+from support.spark.conditions import DOUBTFUL, create_differing, selected
 from support.spark.evolved_tables import create_random_table
 from support.spark.random_conditions import FIRST_COLUMNS, Generator
 from support.suite.cases import long_except
@@ -146,6 +147,13 @@ def test_row_that_spark_would_not_select_stops_the_deletion(tmp_path, condition,
     forced = shutil.copytree(tmp_path, tmp_path.with_name(f"{tmp_path.name}-forced"))
     assert delete_rows(str(forced), condition, force=True)
     assert delete_rows(str(tmp_path), remedy)
+
+
+@pytest.mark.parametrize("kind", [pa.float32(), pa.float64()], ids=str)
+def test_nan_is_the_greatest_number_whatever_its_sign(kind):
+    values = [-math.nan, math.nan, -1.0, None]
+    rows = pa.table({"x": pa.array(values, kind), "y": pa.array([math.nan] * 4, kind)})
+    assert [selected(rows, text) for text in ("x < 0", "x > 100", "x = y")] == [[2], [0, 1], [0, 1]]
 
 
 def test_row_that_only_spark_would_select_raises_after_the_deletion(tmp_path):

@@ -237,7 +237,7 @@ def nested(condition, levels):
         ("42", "near `42`", "code = '42'", 1),
         ("total < '10'", "with a value such as 42", "total < 10", 2),
         ("code = 042", "write '042' or '42'", "code = '042' AND total = 2", 1),
-        ("code IN (7, +42)", r"write '\+42' or '42'", "code IN (7, '+42')", 0),
+        ("code IN (7, +42)", r"write '\+42' or '42'", "code IN ('7', '+42')", 0),
         ("date > 2026-03-01", "write a date as '2026-03-01'", "date > '2026-03-01'", 0),
         ("date < 20260301", "with a value such as '2026-03-01'", "date < '2026-03-01'", 0),
         ("ends > 1893456000", "with a value such as '2026-03-01T12", "ends > '2030-01-01T00:00:00Z'", 1),
