@@ -19,7 +19,9 @@ from pyspark.sql import DataFrame, SparkSession
 
 from forebay.client.store.target import PublishTarget
 from forebay.runtime import ForebayError
+from forebay.util.qualified_names import SEPARATOR, qualify, split
 from forebay_spark.archive.files import FOOTER_READERS, has_all_bodies
+from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.reading import Selection, TimeRange, select_files
 from forebay_spark.archive.replay_key import ensure_marks
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
@@ -30,7 +32,7 @@ from forebay_spark.replay.receipts import Receipt
 from forebay_spark.replay.tasks import MESSAGE_COLUMNS, OUTCOME_SCHEMA, DroppedBodyError, Outcome, Replay
 from forebay_spark.runtime.locations import missing_file_problem
 from forebay_spark.runtime.result import JobResult
-from forebay_spark.storage import ArrowFiles, arrow_files, lacks_connector, open_storage
+from forebay_spark.storage import ArrowFiles, Storage, arrow_files, lacks_connector, open_storage
 
 log = logging.getLogger(__name__)
 
@@ -71,7 +73,7 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     try:
         replay = replace(replay, marks=ensure_marks(storage, options.input))
     except (ForebayError, OSError) as error:  # a read-only archive that has no replay key
-        if not options.to_queue or options.to_queue in {file.queue for file in selection.files}:
+        if not options.to_queue or _is_archived(storage, selection, options.to_queue):
             raise OptionError(
                 f"the archive would store the replayed messages again, because its key cannot be created ({error}): "
                 "allow the job to write there, or set --to-queue to a queue that it does not archive"
@@ -93,6 +95,14 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     if not failures:
         receipt.write(totals["rows"])
     return JobResult(totals, failures)
+
+
+def _is_archived(storage: Storage, selection: Selection, queue: str) -> bool:
+    """Return whether the selected messages would reach any queue of their archive, if they are sent to `queue`."""
+    archived = {*table_queues(storage, selection.root), *(file.queue for file in selection.files)}
+    if SEPARATOR in queue:
+        return qualify(*split(queue)) in archived
+    return any(qualify(split(file.queue)[0], queue) in archived for file in selection.files)
 
 
 def _target(options: argparse.Namespace) -> PublishTarget:

@@ -184,7 +184,8 @@ def test_replay_rate_limit_is_shared_by_all_queues_and_ignores_duplicates(store,
 def test_archive_whose_key_cannot_be_created_is_replayed_only_to_a_queue_outside_it(store, replay, monkeypatch):
     queue = store.new_queue()
     monkeypatch.setattr(replay_job, "ensure_marks", Mock(side_effect=PermissionError("read-only")))
-    for destination in ["--routing-key", queue], ["--to-queue", "orders"]:
+    unselected = ["--queue", "returns", "--to-queue", "orders"]
+    for destination in ["--routing-key", queue], ["--to-queue", "orders"], ["--to-queue", "/::orders"], unselected:
         with pytest.raises(OptionError, match=r"would store the replayed messages again.* set --to-queue"):
             replay(*destination)
     assert replay("--to-queue", queue).values["rows"] == 7
