@@ -87,10 +87,6 @@ class CheckedCondition(Condition):
             return self
         return replace(self, sql=f"{isolated(self.sql)} AND {isolated(self.spark_sql)}")
 
-    def disputed(self) -> str:
-        """Return the engine's SQL for the rows that only one of the checked language and Spark SQL selects."""
-        return f"({self.sql} IS TRUE) <> ({self.spark_sql} IS TRUE)"
-
 
 class Deletion(NamedTuple):
     """A SQL DELETE on an archive table: its condition, and optionally the time up to which it applies."""

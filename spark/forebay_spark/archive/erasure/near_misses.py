@@ -7,7 +7,7 @@ import json
 import re
 from base64 import b64encode
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 
 import numpy as np
@@ -78,20 +78,33 @@ class NearMisses:
                 found[finding] += count
         return +found
 
+    def count_rejected(self, chunks: Iterable[pa.Table]) -> Counter[str]:
+        """Like `count`, but for rejected rows. `chunks` is read only if the condition can have a finding."""
+        found = Counter[str]()
+        for rows in chunks if self._reads_all_rows or self._typed else ():
+            for finding, count in self._examine_rows(rows):
+                found[finding] += count
+            if self._typed:
+                found[MISFIT] += self._count_misfits(rows)
+        return +found
+
     @property
     def _reads_all_rows(self) -> bool:
         return self._reads_body or self._reads_headers or self._in_spark != self._condition
 
+    def _examine_rows(self, rows: pa.Table) -> Iterator[tuple[str, int]]:
+        if self._in_spark != self._condition:
+            yield from self._compare(rows, remaining_rows(rows, self._in_spark), NOT_IN_SPARK, ONLY_IN_SPARK)
+        if self._reads_body:
+            yield from self._compare_unescaped(rows)
+            yield NOT_TEXT, self._count_binary_bodies(rows)
+        if self._reads_headers:
+            yield BINARY_HEADER, self._count_binary_headers(rows)
+
     def _examine(self, access: ArrowFiles, listed: Sequence[TableFile]) -> Iterator[tuple[str, int]]:
         files = list(map(StoredFile.of, listed))
         for rows in self._read(access, files) if self._reads_all_rows else ():
-            if self._in_spark != self._condition:
-                yield from self._compare(rows, remaining_rows(rows, self._in_spark), NOT_IN_SPARK, ONLY_IN_SPARK)
-            if self._reads_body:
-                yield from self._compare_unescaped(rows)
-                yield NOT_TEXT, self._count_binary_bodies(rows)
-            if self._reads_headers:
-                yield BINARY_HEADER, self._count_binary_headers(rows)
+            yield from self._examine_rows(rows)
         if self._typed:
             for rows in self._read(access, _with_misfits(access, files), "body", "body_error"):
                 yield MISFIT, self._count_misfits(rows)

@@ -61,13 +61,12 @@ class RejectedRows:
         rules = cache(partial(TableOptions().rows, table))
         return sum(self._delete_from(file, queue, rules(queue), deletion) for queue, file in self._files())
 
-    def count(self, table: DeltaTable, deletion: Deletion) -> int:
-        """Return the number of rejected rows that a DELETE matches, and delete none."""
-        rules, count = cache(partial(TableOptions().rows, table)), 0
+    def rows(self, table: DeltaTable) -> Iterator[pa.Table]:
+        """Yield the rejected rows of each file, with the table's current columns."""
+        rules = cache(partial(TableOptions().rows, table))
         for queue, file in self._files():
             if rows := self._read(file)[0]:
-                count += _remaining(rows, queue, rules(queue), deletion).false_count
-        return count
+                yield _completed(rows, queue, rules(queue))
 
     def _read(self, file: Location) -> tuple[pa.Table | None, str]:
         try:
@@ -110,8 +109,8 @@ class RejectedRows:
                 return len(rows) - len(kept)
 
 
-def _remaining(rows: pa.Table, queue: str, rules: TableRows, deletion: Deletion) -> pa.Array:
-    """Return a mask that is true for each row that the deletion keeps."""
+def _completed(rows: pa.Table, queue: str, rules: TableRows) -> pa.Table:
+    """Return the rows of a file with all of the table's columns."""
     (batch,) = rows.combine_chunks().to_batches()
     partition = {"queue": pa.repeat(queue, len(batch)), "date": utc_dates(batch["timestamp"])}
     # No backfill reaches these files, so the columns that were added later are read from the bodies.
@@ -120,7 +119,12 @@ def _remaining(rows: pa.Table, queue: str, rules: TableRows, deletion: Deletion)
     complete = conform(with_columns(batch, partition | filled), rules.schema)
     if rules.event_time:
         complete = with_columns(complete, {"date": rules.dates(complete)})
-    stays = pa.array(remaining_rows(pa.table(complete), deletion.condition.sql))
+    return pa.table(complete)
+
+
+def _remaining(rows: pa.Table, queue: str, rules: TableRows, deletion: Deletion) -> pa.Array:
+    """Return a mask that is true for each row that the deletion keeps."""
+    stays = pa.array(remaining_rows(_completed(rows, queue, rules), deletion.condition.sql))
     if deletion.until_ms is not None:
-        stays = pc.or_(stays, pc.greater(batch["timestamp"].cast(pa.int64()), deletion.until_ms * 1000))
+        stays = pc.or_(stays, pc.greater(rows["timestamp"].combine_chunks().cast(pa.int64()), deletion.until_ms * 1000))
     return stays

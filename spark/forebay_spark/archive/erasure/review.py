@@ -10,13 +10,14 @@ from functools import cached_property
 from deltalake import DeltaTable
 
 from forebay.util.plurals import Count
-from forebay_spark.archive.conditions.evaluation import CheckedCondition, Condition, Deletion
+from forebay_spark.archive.conditions.evaluation import CheckedCondition
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.backfill_preview import BackfillPreview
 from forebay_spark.archive.erasure.near_misses import DOUBTS, MISSES, NearMisses
 from forebay_spark.archive.erasure.older_rows import count_older_rows
 from forebay_spark.archive.erasure.rejected_rows import RejectedRows
+from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.archive.schemas.history import SchemaHistory
 from forebay_spark.archive.table import TableFile, table_files, table_schema
 
@@ -34,7 +35,6 @@ class Review:
         doubts = self._describe(DOUBTS)
         with self._log.latest() as table:
             preview = BackfillPreview(table_schema(table), _history(table), self._condition)
-            doubts += self._disputed_rejected_rows(table)
         effect = preview.run(self._destination, candidates)
         if effect.spared:
             doubts.append(
@@ -75,16 +75,19 @@ class Review:
             schema, files = table_schema(table), table_files(table, self._destination.root)
         return NearMisses(schema, self._condition).count(self._destination, files)
 
-    def _describe(self, findings: Sequence[str]) -> list[str]:
-        return [finding % _rows(self._near_misses[finding]) for finding in findings if self._near_misses[finding]]
+    @cached_property
+    def _rejected_near_misses(self) -> Counter[str]:
+        rejected = RejectedRows(self._destination.storage, self._destination.root)
+        with self._log.latest() as table:
+            return NearMisses(table_schema(table), self._condition).count_rejected(rejected.rows(table))
 
-    def _disputed_rejected_rows(self, table: DeltaTable) -> list[str]:
-        if self._condition.sql == self._condition.spark_sql:
-            return []
-        disputed = Deletion(Condition("", self._condition.disputed()))
-        count = RejectedRows(self._destination.storage, self._destination.root).count(table, disputed)
-        text = f"Spark SQL would decide otherwise about {Count(count, 'rejected row'):,}: select the rows by their keys"
-        return [text] if count else []
+    def _describe(self, findings: Sequence[str]) -> list[str]:
+        found, rejected = self._near_misses, self._rejected_near_misses
+        place = QueueLayout(self._destination.root, "QUEUE").rejected
+        return [
+            *(text % _rows(found[text]) for text in findings if found[text]),
+            *(text % f"{Count(rejected[text], 'rejected row'):,} in {place}" for text in findings if rejected[text]),
+        ]
 
     def _backfill(self, *columns: str) -> str:
         options = " ".join(f"--column {name}" for name in columns)

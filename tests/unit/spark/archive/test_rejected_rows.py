@@ -21,7 +21,7 @@ from forebay_spark.archive.schemas.changes import apply_options
 from forebay_spark.archive.schemas.history import BodySchema
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.table import EVENT_TIME_PROPERTY, SCHEMA_PROPERTY
-from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.errors import MissedRowsError, OptionError, StorageError
 from forebay_spark.runtime.locations import Location
 from support.spark.archive_files import create_with_rows, row
 from support.spark.maintenance import maintain
@@ -116,6 +116,18 @@ def test_rejected_row_has_the_date_of_its_event(tmp_path):
     assert rejected(tmp_path) == [1]
 
 
+def test_rejected_row_whose_value_is_only_in_its_body_counts_as_missed(tmp_path):
+    table, columns = Destination.open(Location.of(tmp_path), None), parse_schema("id INT")
+    create_with_rows(table, [row(0, id=1)], columns=columns)
+    rows = [row(1, body=b'{"id": -1}', body_error="column id: violates the constraint positive"), row(2, id=2)]
+    with FileWriter(Target(table.arrow_files(), QueueLayout(table.root, "orders").rejected, by_date=False)) as writer:
+        writer.write(date.min, pa.Table.from_pylist(rows, file_schema(full_schema(columns))))
+    with pytest.raises(MissedRowsError, match=r"may miss 1 rejected row in .*/QUEUE/rejected"):
+        delete_rows(str(tmp_path), "id = -1")
+    assert delete_rows(str(tmp_path), "queue = 'orders' AND position = 1") == 1
+    assert rejected(tmp_path) == [2]
+
+
 def test_column_that_was_added_later_is_read_from_the_bodies_of_rejected_rows(table, tmp_path):
     target = Target(table.arrow_files(), QueueLayout(table.root, "orders").rejected, by_date=False)
     rows = [row(6, body=b'{"id": 42}'), row(7, body=b'{"id": 43}'), row(8, body=None)]
@@ -128,6 +140,6 @@ def test_column_that_was_added_later_is_read_from_the_bodies_of_rejected_rows(ta
 
 def test_rejected_row_that_spark_would_not_select_stops_the_deletion(table, tmp_path):
     condition = "position > 1 AND address <> 42"
-    with pytest.raises(OptionError, match="decide otherwise about 4 rejected rows"):
+    with pytest.raises(OptionError, match=r"selects 4 rejected rows in .* that Spark SQL would not select"):
         delete_rows(table.root, condition)
     assert delete_rows(table.root, condition, force=True) == 4
