@@ -54,3 +54,10 @@ def test_vacuum_of_another_engine_destroys_none_of_the_files_of_the_jobs(tables,
 def test_deletion_finds_the_rows_that_an_earlier_release_has_rejected(tables):
     assert delete_rows(str(tables / "earlier"), "position = 9") == 1
     assert not list((tables / "earlier").glob("**/rejected/*"))
+
+
+def test_dry_run_examines_the_rows_that_an_earlier_release_has_rejected_and_leaves_them_in_place(tables, caplog):
+    files = set(tables.rglob("*"))
+    delete_rows(str(tables / "earlier"), "position = 9 AND queue <> 42", dry_run=True)
+    assert "1 rejected row" in caplog.text
+    assert set(tables.rglob("*")) == files

@@ -70,9 +70,14 @@ def protect_files(storage: Storage, root: Location, table: DeltaTable) -> None:
                 storage.replace(copy, storage.read(file), None)
 
 
+def earlier_rejected(layout: QueueLayout) -> Location:
+    """Return the directory in which releases before 0.12.0 keep a queue's rejected rows."""
+    return layout.work / "rejected"
+
+
 def move_rejected_rows(storage: Storage, layout: QueueLayout) -> None:
     """Move the rejected rows that releases before 0.12.0 have written to their protected place. Raises `OSError`."""
-    for file in (each.location for each in storage.files(layout.work / "rejected")):
+    for file in (each.location for each in storage.files(earlier_rejected(layout))):
         if UNIQUE_NAME.fullmatch(file.name):
             target = layout.rejected / file.name
             try:

@@ -19,7 +19,7 @@ from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.table import COMMIT_NAME, LOG, read_entries, table_schema
-from forebay_spark.archive.upgrades import move_rejected_rows
+from forebay_spark.archive.upgrades import earlier_rejected, move_rejected_rows
 from forebay_spark.errors import ConditionError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import Storage
@@ -62,9 +62,9 @@ class RejectedRows:
         return sum(self._delete_from(file, queue, rules(queue), deletion) for queue, file in self._files())
 
     def rows(self, table: DeltaTable) -> Iterator[pa.Table]:
-        """Yield the rejected rows of each file, with the table's current columns."""
+        """Yield the rejected rows of each file, with the table's current columns. This changes no file."""
         rules = cache(partial(TableOptions().rows, table))
-        for queue, file in self._files():
+        for queue, file in self._files(may_move=False):
             if rows := self._read(file)[0]:
                 yield _completed(rows, queue, rules(queue))
 
@@ -87,11 +87,14 @@ class RejectedRows:
                     if (commit := entry.get("commitInfo") or {}).get("operation") == "DELETE":
                         yield version, commit, file.modified
 
-    def _files(self) -> Iterator[tuple[str, Location]]:
+    def _files(self, *, may_move: bool = True) -> Iterator[tuple[str, Location]]:
         for queue in table_queues(self._storage, self._root):
-            move_rejected_rows(self._storage, QueueLayout(self._root, queue))
-            listed = self._storage.files(QueueLayout(self._root, queue).rejected)
-            yield from ((queue, file.location) for file in listed if UNIQUE_NAME.fullmatch(file.location.name))
+            layout = QueueLayout(self._root, queue)
+            if may_move:
+                move_rejected_rows(self._storage, layout)
+            for directory in (layout.rejected,) if may_move else (earlier_rejected(layout), layout.rejected):
+                listed = self._storage.files(directory)
+                yield from ((queue, file.location) for file in listed if UNIQUE_NAME.fullmatch(file.location.name))
 
     def _delete_from(self, file: Location, queue: str, rules: TableRows, deletion: Deletion) -> int:
         while True:
