@@ -4,7 +4,7 @@ kind: Router
 metadata:
   name: office
 spec:
-  memory: 256MiB
+  memory: 192MiB
   listeners:
     tcp: {port: 7730}
 ---
