@@ -62,6 +62,8 @@ class CheckedCondition(Condition):
     values: frozenset[str]
     """The texts and integers that the condition searches for."""
     reads_body: bool
+    uses_time_zone: bool
+    """Whether a Spark session in another time zone than UTC would select other rows."""
 
     @classmethod
     def parse(cls, text: str, schema: pa.Schema) -> Self:
@@ -79,6 +81,7 @@ class CheckedCondition(Condition):
             names=frozenset(parser.names),
             values=frozenset(parser.values),
             reads_body=parser.reads_body,
+            uses_time_zone=parser.uses_time_zone,
         )
 
     def within_spark(self) -> Self:

@@ -23,7 +23,15 @@ from forebay_spark.archive.conditions.syntax import (
     tokenize,
     unquote,
 )
-from forebay_spark.archive.conditions.values import ORDERINGS, Field, Kind, Value, spark_list, spark_number
+from forebay_spark.archive.conditions.values import (
+    ORDERINGS,
+    Field,
+    Kind,
+    Value,
+    depends_on_zone,
+    spark_list,
+    spark_number,
+)
 from forebay_spark.errors import ConditionError
 
 MAX_DEPTH = 35
@@ -132,6 +140,8 @@ class Parser:
         self.reads_body = False
         self.has_double_quotes = False
         """Whether a column's name is in double quotes, which make it a text in Spark SQL."""
+        self.uses_time_zone = False
+        """Whether Spark SQL would read a date or a time of the condition in its session's time zone."""
 
     def parse(self) -> Node:
         """Return the whole condition."""
@@ -238,6 +248,7 @@ class Parser:
             if field.kind is other.kind is Kind.TEXT or (field.type == other.type and field.kind in _COMPARABLE):
                 return other
         elif isinstance(other, Value):
+            self.uses_time_zone |= depends_on_zone(field, other)
             if other.kind in _COMPARABLE.get(field.kind, ()):
                 return other
             if field.kind is Kind.DATE and re.fullmatch(f"'{DATE}'", other.sql):

@@ -24,6 +24,7 @@ from forebay_spark.errors import ConditionError
 ORDERINGS = {"<", "<=", ">", ">="}
 _MAX_DIGITS = 38
 _TIME = pa.timestamp("us", "UTC")
+_WITH_OFFSET = re.compile(r":\d\d(\.\d+)? ?(Z|[-+]\d\d(:?\d\d)?)'$", re.IGNORECASE)
 
 
 class Kind(Enum):
@@ -91,6 +92,16 @@ def comparison(field: Field, operator: str, other: Field | Value, *, as_spark: b
         return as_number
     begins_alike = f"regexp_like({text}, '^[0-9]{{{len(number)}}}[^0-9]')"
     return f"coalesce({as_number}, CASE WHEN {begins_alike} THEN {text} {operator} '{number}' END)"
+
+
+def depends_on_zone(field: Field, value: Value) -> bool:
+    """Return whether Spark SQL uses its session's time zone to compare a field with a constant."""
+    if value.kind is Kind.NULL or field.kind not in (Kind.DATE, Kind.TIME):
+        return False
+    if field.kind is Kind.DATE:
+        return value.kind is Kind.TIME or "current_date" in value.sql
+    is_instant = value.sql.startswith("now()") or bool(_WITH_OFFSET.search(value.sql))
+    return is_instant != bool(field.type.tz) or "current_date" in value.sql
 
 
 def spark_number(text: str, kind: str) -> str:

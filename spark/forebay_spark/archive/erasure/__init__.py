@@ -30,7 +30,7 @@ def delete_rows(
 
     The condition must be in the checked language that the manual lists. The call deletes only rows that Spark SQL would
     select too, and raises an error if it cannot be sure that it has found all of them. Dates, and times without an
-    offset, are in UTC, whatever the time zone of `spark`.
+    offset, are in UTC. If `spark` has another time zone, that is a doubt.
 
     Args:
         table: The path or URI of an archive's Delta table.
@@ -81,7 +81,7 @@ def delete_rows(
     if not force:
         with delta_log.latest() as latest:
             candidates = deletion.candidates(latest)
-        doubts = review.doubts(candidates)
+        doubts = [*review.doubts(candidates), *(_zone_doubts(spark) if spark and checked.uses_time_zone else ())]
     if doubts and not dry_run:
         raise OptionError(f"nothing was deleted, since {'; and '.join(doubts)}. To delete these rows, pass force=True")
     if dry_run:
@@ -104,3 +104,11 @@ def delete_rows(
     for finding in (*doubts, *misses):
         log.warning("%s", finding)
     return count
+
+
+def _zone_doubts(spark: "SparkSession") -> list[str]:
+    zone = spark.conf.get("spark.sql.session.timeZone") or ""
+    if zone.removeprefix("Etc/") in ("UTC", "GMT", "Z", "+00:00"):
+        return []
+    remedy = "write each time with an offset, or set spark.sql.session.timeZone to UTC"
+    return [f"the condition's dates and times are in UTC, but the session reads them in {zone}: {remedy}"]
