@@ -151,10 +151,10 @@ async def test_access_and_clients_commands_accept_a_store_as_kind_slash_name(rea
     assert [each["secret"] for each in clients] == ["main-store-client-kubectl", "main-store-client-till"]
 
 
-async def test_access_check_admits_a_client_only_while_a_service_lists_it(read, namespace):
-    await namespace.resource("Store", "main", spec={})
+async def test_access_check_admits_a_client_only_where_it_is_listed(read, namespace):
+    await namespace.resource("Store", "main", spec={"clients": ["till"]})
     await namespace.resource("Router", "chat", spec={"clients": ["bot"]})
-    for client, status in (("bot", 0), ("gone", 1)):
+    for client, status in (("till", 0), ("bot", 1), ("gone", 1)):
         principal = f"{client}.{namespace.name}.client.forebay"
         assert read("access", "st/main", "-n", namespace.name, "--check", principal, "Consume").status == status
 
