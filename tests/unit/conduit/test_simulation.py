@@ -9,6 +9,7 @@ from support.conduit.simulation.world import simulate
 
 SEEDS = 500
 SEEDS_PER_TEST = 50
+FAILED_SEEDS = (1874,)
 PLANTED_FAULTS = {
     planted_faults.loss_does_not_void_an_attempt: 0,
     planted_faults.several_resends_count_as_one: 69,
@@ -34,6 +35,12 @@ def check(seed):
 
 @pytest.mark.parametrize("seed", range(len(SCENARIOS)))
 def test_each_scenario_keeps_the_promises_of_deliver(seed):
+    check(seed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", FAILED_SEEDS)
+def test_seed_that_has_found_a_fault_passes(seed):
     check(seed)
 
 

@@ -186,8 +186,8 @@ class Receipt:
 
         Return None if they already are.
         """
-        if self._waiting and self._waiting.pending:
-            return self._waiting.obstacle()
+        if write := self._pending_write():
+            return write.obstacle()
         for conduit, end in self._locate():
             if conduit.window.base < end and conduit.members:
                 return Obstacle(conduit.waiters, end)
@@ -198,12 +198,19 @@ class Receipt:
 
         Return None if they already have. Peers that are temporarily unreachable (suspended) are ignored.
         """
-        if self._waiting and self._waiting.pending:
-            return self._waiting.obstacle()
+        if write := self._pending_write():
+            return write.obstacle()
         for conduit, end in self._locate():
             if obstacle := conduit.connected_obstacle(end):
                 return obstacle
         return next(filter(None, (barrier.connected_obstacle() for barrier in self._former())), None)
+
+    def _pending_write(self) -> Write | None:
+        """Return the write that must enter a transmit window before all tracked samples are in one, if any."""
+        if self._positions is None and self._waiting and self._waiting.unmatched and not self._waiting.pending:
+            # A held write that has lost its subscribers ends at once, ahead of the writes that wait for the window.
+            self._waiting = self._route.last
+        return self._waiting if self._waiting and self._waiting.pending else None
 
     def _former(self) -> list[Barrier]:
         former = self._route.former.items()
@@ -225,7 +232,7 @@ class Receipt:
         """
         if self._positions is None:
             self._lost_waiting = self._publisher.lost > self._lost_before
-            if self._waiting is None or not self._waiting.pending:
+            if self._pending_write() is None:
                 fan_out = self._route.fan_out
                 self._peers = fan_out.origin.peers if fan_out else ()
                 self._positions = (
