@@ -31,7 +31,7 @@ SPECS = {
     "Outfeed": {"spillRef": {"name": "main"}, "listeners": {"nntp": {}}},
     "Announcer": {},
     "Router": {"listeners": {"tcp": {}}},
-    "ConduitNode": {"listeners": {"tcp": {}}},
+    "ConduitNode": {"listeners": {"tcp": {}}, "allowAnonymous": True},
 }
 TRACKER_CONNECT = struct.pack("!QII", 0x41727101980, 0, 7)
 
@@ -66,7 +66,7 @@ async def check_listener(kind, name, address, tls):
 
 
 async def check_service(kind, host, directory, tls):
-    service = manifest(kind, "main", SPECS[kind], uid="1")
+    service = manifest(kind, "main", SPECS[kind] | {"access": [{"principal": "server"}]}, uid="1")
     others = [spill(url=f"redis://{Address(host, 6379)}")] if kind == "Outfeed" else []
     document = encode(ConfigDocument(1, (service, *others), {}))
     config = mount(directory / kind, {"revision": b"1", "document": document})
