@@ -10,6 +10,7 @@ import pytest
 import uvloop
 from cryptography import x509
 
+from forebay.api.access.policy import Policy
 from forebay.api.v1alpha1 import AccessRule
 from forebay.client.channels import open_channel
 from forebay.client.router import Process, ProcessSettings, socket_call, stream
@@ -136,7 +137,7 @@ async def test_an_unusable_port_falls_back_to_grpc(stack, monkeypatch, listens):
 @pytest.mark.parametrize("kind", ["unix", "tcp"])
 async def test_access_rules_refuse_and_end_socket_streams(stack, certificate, monkeypatch, kind):
     rules = [AccessRule(principal="shop", methods=["Attach"])]
-    monkeypatch.setattr(FixedService, "access", lambda _: rules)
+    monkeypatch.setattr(FixedService, "access", lambda _: Policy(tuple(rules)))
     router = await start(stack, kind, certificate("router"))
     refused = await final_error(await greet(stack, router, certificate("other")))
     assert refused.code() in (grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAVAILABLE)  # a reset may overtake it
