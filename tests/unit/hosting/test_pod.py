@@ -7,6 +7,8 @@ import pytest
 from forebay.cli.errors import ConfigurationError, InputError
 from forebay.hosting.pod import PodHost, find_resource, last_applied_revision, read_document, service_host
 from forebay.hosting.service_kind import OUTFEED, STORE
+from forebay.router.configuration import RouterEnvironment
+from forebay.router.service import RouterService
 from forebay.runtime import HostSettings
 from forebay.runtime.config.document import ConfigDocument, encode
 from forebay.runtime.security.secret import Secret
@@ -127,3 +129,10 @@ def test_index_without_its_pieces_is_a_configuration_error(tmp_path, index, prob
         (tmp_path / name).write_text(text)
     with pytest.raises(ConfigurationError, match=problem):
         read_document(tmp_path)
+
+
+async def test_pod_admits_only_forebay_before_its_first_configuration(tmp_path):
+    service = RouterService(("shop", "main"), tmp_path, RouterEnvironment())
+    PodHost(service, HostSettings(), tmp_path, ConfigDocument(1))
+    names = "kubectl.shop.client.forebay", "till.shop.client.forebay", "main-store.shop.svc"
+    assert [bool(service.access().globs([name])) for name in names] == [True, False, False]

@@ -187,3 +187,14 @@ def test_exception_of_the_program_during_a_check_deletes_nothing(orders, monkeyp
     with pytest.raises(error if error is TimeoutError else Exception, match="time is up"):
         delete_rows(orders, "n = 1")
     assert delta_table(orders).version() == 0
+
+
+def test_dry_run_counts_the_rows_about_which_it_has_doubts(tmp_path):
+    create_differing(tmp_path)
+    assert delete_rows(str(tmp_path), "code <> 42", dry_run=True) == 1
+
+
+def test_member_of_a_field_that_is_no_struct_is_refused(tmp_path):
+    create_differing(tmp_path)
+    with pytest.raises(ConditionError, match="has no field id"):
+        delete_rows(str(tmp_path), "code.id = 1")
