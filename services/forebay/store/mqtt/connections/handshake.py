@@ -38,7 +38,7 @@ async def log_in(link: Link, broker: Broker, settings: MqttSettings, connect: Co
         host = ""
         name = connect.username
     user: Principal
-    is_listed = client.listener in (settings.anonymous_listeners or ())
+    is_listed = _is_anonymous_listener(link, settings)
     ignored = is_listed and settings.ignore_unknown_logins and not client.has_password(name)
     by_certificate = client.has_certificate and (ignored or not connect.password)
     if by_certificate:
@@ -64,9 +64,11 @@ def has_lost_anonymous_access(link: Link, settings: MqttSettings) -> bool:
     """Return whether a client has logged in without credentials, and the settings no longer allow that login."""
     if not link.anonymous_user:
         return False
-    return link.anonymous_user != settings.anonymous_user or link.client.listener not in (
-        settings.anonymous_listeners or ()
-    )
+    return link.anonymous_user != settings.anonymous_user or not _is_anonymous_listener(link, settings)
+
+
+def _is_anonymous_listener(link: Link, settings: MqttSettings) -> bool:
+    return link.client.listener in (settings.anonymous_listeners or ())
 
 
 def _name_as_client_id(stated: str, user: "Principal", *, has_certificate: bool) -> str:
