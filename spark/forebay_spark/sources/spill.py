@@ -155,7 +155,9 @@ class SpillReader(DataSourceReader):
         if not isinstance(partition, SpillPartition):
             # Spark passes a placeholder when there are no partitions.
             return
-        owner, part, listing = partition.owner, partition.part, partition.listing
+        owner = partition.owner
+        part = partition.part
+        listing = partition.listing
         origin = SegmentOrigin(owner, part.kind.value, part.segment)
         with self._location.connect() as compactor:
             read = partial(compactor.waiting_entries, owner) if listing else compactor.entries

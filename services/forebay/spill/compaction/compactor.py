@@ -219,7 +219,9 @@ class Compactor:
 
         The service renames a stream when it begins to deliver it, so reading then continues under the new name.
         """
-        keys, stream, after = self._keys(owner), "", b"0-0"
+        keys = self._keys(owner)
+        stream = ""
+        after = b"0-0"
         while True:
             metadata = self._metadata(keys)
             segment = next((each for each in metadata.segments() if each.id == item.segment), None)

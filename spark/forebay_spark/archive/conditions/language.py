@@ -232,10 +232,12 @@ class Parser:
 
     def _comparison(self, left: _Operand, operator: str, right: _Operand) -> Node:
         if isinstance(left, Value | _Interval):
-            left, operator, right = right, _MIRRORED.get(operator, operator), left
+            left, right = right, left
+            operator = _MIRRORED.get(operator, operator)
         if isinstance(left, _Age) and isinstance(right, _Interval):  # as two times, so that it follows the calendar
-            bound = Value(f"{left.now} - {right.sql}", Kind.TIME)
-            left, operator, right = left.field, _MIRRORED.get(operator, operator), bound
+            right = Value(f"{left.now} - {right.sql}", Kind.TIME)
+            left = left.field
+            operator = _MIRRORED.get(operator, operator)
         if not isinstance(left, Field):
             raise self._unchecked()
         other = self._comparable(left, right)
