@@ -27,7 +27,7 @@ def test_bridge_accepts_patterns_that_do_not_overlap():
     assert BridgeSettings(outward=("/a/**", "/b/*", "/c"), prefix="site/one").outward == ("/a/**", "/b/*", "/c")
 
 
-def test_bridge_that_is_told_only_where_to_connect_neither_listens_nor_scouts():
+def test_connect_endpoints_alone_disable_listening_and_multicast_discovery():
     config = configuration(ZenohSettings(connect=("tcp/a:1",)))
     assert (config.get_json("listen/endpoints"), config.get_json("scouting/multicast/enabled")) == ("[]", "false")
 

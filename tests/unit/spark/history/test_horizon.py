@@ -34,7 +34,7 @@ def test_damaged_frontier_is_ignored(data):
     assert Frontier.decode(data) is None
 
 
-def test_without_a_patience_an_overdue_archive_is_awaited_for_15_minutes_and_then_fails_the_query():
+def test_query_fails_by_default_when_an_archive_is_15_minutes_overdue():
     def wait(now):
         horizons = Horizons(None, clock=lambda: now)
         horizons.note_wait(horizons.find([STOPPED, RUNNING]).frontier)
