@@ -2,7 +2,6 @@
 
 import socket
 
-import psutil
 import pytest
 
 from forebay.client.conduit import Node
@@ -63,25 +62,23 @@ async def test_unasked_message_opens_no_session(message):
             assert not len(device.participant.node.sessions.peers)
 
 
-async def test_listed_peer_may_answer_from_another_address_until_it_is_connected():
+@pytest.mark.parametrize("is_connected", [False, True])
+async def test_other_host_is_refused_on_the_port_of_a_listed_peer(is_connected):
     async with Node(settings()) as hub:
         port = hub.address[1]
-        with udp_socket("127.0.0.2", port):
-            async with Node(settings(f"udp/127.0.0.2:{port}", listen=None)) as device:
-                hub.participant.node.sessions.seek([("127.0.0.1", device.address[1])])
-                await eventually(lambda: refusals(device))
-                assert not device.peers
-                # The hub's answer to a SCOUT, as if its other address had received that.
-                with socket.socket(fileno=socket.dup(hub_socket(port))) as answering:
-                    send(answering, Hello(Role.PEER, ()), device)
-                await eventually(lambda: hub.peer_id in device.peers)
-        with udp_socket("127.0.0.2", port) as other:
-            async with Node(settings(locator_of(hub), listen=None)) as device:
-                await eventually(lambda: hub.peer_id in device.peers)
-                send(other, Hello(Role.PEER, ()), device)
-                await eventually(lambda: refusals(device) == 1)
+        with udp_socket("127.0.0.2", port), udp_socket("127.0.0.3", port) as stranger:
+            async with Node(settings(f"udp/127.0.0.{1 if is_connected else 2}:{port}", listen=None)) as device:
+                await eventually(lambda: bool(device.peers) == is_connected)
+                for message in Hello(Role.PEER, ()), KeepAlive(hub.peer_id), Open(VERSION, hub.peer_id, 50, (), ()):
+                    send(stranger, message, device)
+                await eventually(lambda: refusals(device) == 3)
+                assert len(device.participant.node.sessions.peers) == is_connected
 
 
-def hub_socket(port):
-    """Return the descriptor of this process's UDP socket on a port of 127.0.0.1."""
-    return next(each.fd for each in psutil.Process().net_connections("udp") if each.laddr == ("127.0.0.1", port))
+async def test_peer_with_several_addresses_is_reached_at_the_listed_one():
+    async with (
+        Node(settings(listen="udp/0.0.0.0:0")) as hub,
+        Node(settings(f"udp/127.0.0.2:{hub.address[1]}", listen=None)) as device,
+    ):
+        await eventually(lambda: hub.peer_id in device.peers)
+        assert not refusals(device)

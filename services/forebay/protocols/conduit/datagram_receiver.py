@@ -7,7 +7,6 @@ from math import inf
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, cast
 
-from forebay.protocols.conduit.session.contacted import NOT_CONTACTED, is_contacted
 from forebay.protocols.conduit.session.peer import Peer, PeerState
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_manager import AddressedMessage
@@ -52,6 +51,7 @@ After receiving one, the node wakes its periodic housekeeping step, which acts o
 """
 RESCOUT_INTERVAL = 0.1
 """Minimum seconds between the discovery messages (SCOUT) sent in reply to wrongly signed datagrams."""
+NOT_CONTACTED = "refused because this node accepts only its own peers: add it to `peers`, or set `listen`"
 SESSION_MESSAGES = STATE_CHANGING | {Scout, Ping, Pong}
 SESSIONLESS = frozenset({Scout, Hello, Open, Close, Ping})
 """The message types that a peer may send without having a session.
@@ -315,12 +315,12 @@ class DatagramReceiver:
         Session messages are processed as usual. Any other message shows that the sender believes that it has a session,
         so this node starts to open one.
         """
+        if not self._sessions.admits(source):
+            self._sessions.problems.record(ProblemKind.ACCESS_DENIED, source, b"", NOT_CONTACTED)
+            self._wake()
+            return []
         sent: list[AddressedDatagram] = []
         for message in messages:
-            if self._sessions.settings.contacted_only and not is_contacted(self._sessions, message, source):
-                self._sessions.problems.record(ProblemKind.ACCESS_DENIED, source, b"", NOT_CONTACTED)
-                self._wake()
-                break
             if type(message) in SESSION_MESSAGES:
                 sent += self._handle_session(message, source, now)
             elif self._sessions.peers.by_address(source) is None:

@@ -304,6 +304,13 @@ class SessionManager:
         is_connected = peer is not None and peer.connected and (peer.device is None or peer.address == address)
         return peer_id == self.settings.peer_id or is_connected
 
+    def admits(self, source: Hashable) -> bool:
+        """Return whether to handle messages from an address. `contacted_only` admits only those that this node uses."""
+        # A TCP connection was either opened by this node, or accepted by a listener that its user has asked for.
+        if not self.settings.contacted_only or isinstance(source, Locator):
+            return True
+        return source in self.static_peers or self.peers.by_address(source) is not None
+
     def _identify(self, address: Hashable, peer_id: bytes) -> None:
         if address in self.static_peers:
             self.static_peers[address] = peer_id

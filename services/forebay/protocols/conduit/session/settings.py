@@ -77,7 +77,7 @@ class SessionSettings:
     If False, peers outside the multicast group announce only the ones that concern this node.
     """
     contacted_only: bool = False
-    """Whether to ignore datagrams from nodes that this node has not contacted; see `is_contacted`."""
+    """Whether to ignore datagrams from nodes that this node has not contacted; see `SessionManager.admits`."""
 
     def __post_init__(self) -> None:
         if not 1 <= len(self.peer_id) <= MAX_PEER_ID:
