@@ -196,15 +196,19 @@ class LossDetector[Key: Hashable]:
         self._lost[key] = None
         self._repeated.add(key)
 
-    def next_lost(self, now: float) -> Key | None:
+    def next_lost(self, now: float, oldest: Key | None = None) -> Key | None:
         """Return the key of a datagram to retransmit now, or None.
 
-        Call this before sending new data, and record the retransmission with `sent`.
+        Call this before sending new data, and record the retransmission with `sent`. If acknowledgements are
+        cumulative, `oldest` must be the first unacknowledged datagram.
         """
         if self._doubted and now >= self._probe_at:
             self._overtaken, self._doubted = max(self._overtaken, self._doubted), 0
         while now >= self._loss_at:
             self._lose(next(iter(self._flight)))
+        # The later datagrams fill the congestion window, but none can be acknowledged before this one has arrived.
+        if self._is_cumulative and oldest in self._lost:
+            return oldest
         if self._lost and self.path.can_send(now):
             return next(iter(self._lost))
         if now < self._probe_at:

@@ -96,3 +96,14 @@ def test_clear_removes_all_datagrams_in_flight(flight):
     flight.declare_lost([1], 1.15)
     flight.clear()
     assert (len(flight), flight.path.in_flight, flight.stalled_for(9.0)) == (0, 0, 0.0)
+
+
+@pytest.mark.parametrize("is_cumulative", [False, True])
+def test_only_the_datagram_that_holds_up_all_acknowledgements_passes_a_full_window(is_cumulative):
+    flight = LossDetector(CongestionController(), is_cumulative=is_cumulative)
+    for key in range(20):
+        flight.sent(key, 1200, 0.0)
+    flight.declare_lost([5, 0], 0.1)
+    assert flight.next_lost(0.1, oldest=0) == (0 if is_cumulative else None)
+    flight.sent(0, 1200, 0.1)
+    assert flight.next_lost(0.1, oldest=0) is None

@@ -106,7 +106,7 @@ class Flight:
         """Return the range of sequence numbers of a lost datagram that should be retransmitted now, or None."""
         if self._runs and now >= self.due:
             self._split_runs()
-        first = self._detector.next_lost(now) if self._firsts else None
+        first = self._detector.next_lost(now, self._firsts[0]) if self._firsts else None
         return None if first is None else (first, self._stops[bisect_left(self._firsts, first)])
 
     def _remove(self, start: int, stop: int) -> list[int]:
