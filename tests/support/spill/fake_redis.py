@@ -180,6 +180,8 @@ class FakeSentinel(FakeServer):
         super().__init__(host)
         self.service = SERVICE
         self.master = master
+        self.master_run_id = ""
+        """The run ID that it has seen since the master restarted."""
         self.epoch = 1
         self.is_master_down = False
         self.failover_state = ""
@@ -204,6 +206,7 @@ class FakeSentinel(FakeServer):
             "name": self.service,
             "ip": self.master.host,
             "port": PORT,
+            "runid": self.master_run_id or self.master.host,
             "flags": "master,s_down" if self.is_master_down else "master",
             "config-epoch": self.epoch,
             "num-slaves": len(self.replicas) + self.unannounced,
@@ -235,11 +238,12 @@ class FakeClusterNode(FakeValkey):
     def __init__(self, host: str) -> None:
         super().__init__(host)
         self.info["cluster_enabled"] = 1
+        self.node_id = f"id of {host}"
         self.slots = []
         self.is_cut_off = False
 
     def learn(self, master: FakeClusterNode, *replicas: FakeClusterNode, slots: int = SLOTS) -> None:
-        self.slots = [[0, slots - 1, *([each.host, PORT] for each in (master, *replicas))]]
+        self.slots = [[0, slots - 1, *([each.host, PORT, each.node_id] for each in (master, *replicas))]]
 
     def _cluster(self, _):
         return self.slots
@@ -297,8 +301,8 @@ class FakeDeployment:
 
 
 @contextmanager
-def installed(servers: list[FakeServer]) -> Iterator[None]:
-    """Replace the connections of Redis clients."""
+def installed(servers: list[FakeServer]) -> Iterator[dict[str, FakeServer]]:
+    """Replace the connections of Redis clients. Yield the server that each host name leads to, for a test to change."""
     by_host = {server.host: server for server in servers}
 
     async def connect(host, _):
@@ -314,7 +318,7 @@ def installed(servers: list[FakeServer]) -> Iterator[None]:
         patch("asyncio.open_connection", open_connection),
         patch.object(Connection, "_connect", lambda own: _FakeSocket(by_host[own.host], own.socket_timeout)),
     ):
-        yield
+        yield by_host
 
 
 class _FakeStream:

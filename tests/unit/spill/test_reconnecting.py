@@ -58,7 +58,7 @@ async def test_client_asks_another_node_if_the_first_cannot_help(nodes, trouble)
     if trouble == "some slots":
         first.learn(first, slots=1)
     elif trouble == "a master that is gone":
-        first.learn(third)
+        first.learn(third, second)
     elif trouble == "no permission":
         first.denied = {"CLUSTER"}
     async with connect("redis+cluster://first,second", ready=False) as spill:
@@ -87,8 +87,9 @@ async def test_client_reads_the_slot_map_only_while_it_fails_and_then_seldom(nod
     first = nodes[0]
     first.learn(first)
     async with connect("redis+cluster://first") as spill:
+        first.calls.clear()
         await write_for(spill, 3)
-        assert first.calls["CLUSTER"] == 1
+        assert not first.calls["CLUSTER"]
         first.is_cut_off = True
         await write_for(spill, 3)
         assert first.calls["CLUSTER"] < 10

@@ -5,7 +5,7 @@ command is sent immediately and its reply is read later, so the job and Redis wo
 """
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property
 from itertools import chain
@@ -13,15 +13,15 @@ from typing import Any
 
 from hiredis import pack_command
 from redis import Redis
-from redis.backoff import NoBackoff
-from redis.cluster import ClusterNode, RedisCluster
+from redis.cluster import RedisCluster
 from redis.connection import Connection, ConnectionPool
 from redis.exceptions import RedisClusterException, RedisError, ResponseError
-from redis.retry import Retry
 
 from forebay.spill.errors import SpillError, SpillUnavailableError
-from forebay.spill.redis.address import Address, Deployment, Endpoint, parse_url
+from forebay.spill.redis.address import Deployment, parse_url
+from forebay.spill.redis.blocking_cluster import connect_cluster
 from forebay.spill.redis.blocking_sentinels import BlockingSentinels
+from forebay.spill.redis.cluster_identity import ClusterIdentity
 from forebay.spill.redis.connection import tls_arguments
 from forebay.spill.redis.replies import Reply, translate_error
 from forebay.spill.redis.scripts import Command, with_text
@@ -159,6 +159,7 @@ class BlockingClient:
         """Create a client that is not connected yet. Raises `SpillSettingsError` if the URL is invalid."""
         self._address = parse_url(url)
         self._tls = tls
+        self._cluster = ClusterIdentity(self._address.endpoints)
         self._pipelines: dict[ConnectionPool, Pipeline] = {}
 
     def run(self, *command: Any) -> Reply:
@@ -169,9 +170,9 @@ class BlockingClient:
         try:
             return self._execute(command)
         except SpillUnavailableError:
-            if self._sentinels is None or not self._has_server:
+            if self._address.deployment not in (Deployment.SENTINEL, Deployment.CLUSTER) or not self._has_server:
                 raise
-        # The Sentinels may have replaced the server, which has dropped the connection or become read-only.
+        # The Sentinels may have replaced the server, or the user may have replaced the cluster.
         self._disconnect()
         return self._execute(command)
 
@@ -250,32 +251,30 @@ class BlockingClient:
 
     @cached_property
     def _client(self) -> Redis | RedisCluster:
-        endpoints = [self._sentinels.find_master(ANSWER_TIMEOUT)] if self._sentinels else self._address.endpoints
-        client = _new_client(self._address, endpoints, self._tls)
+        client = self._connect()
         # By default redis-py builds a dictionary for each of millions of entries.
         client.set_response_callback("XRANGE", _flat if isinstance(client, RedisCluster) else _unchanged)
         return client
 
-
-def _new_client(address: Address, endpoints: Sequence[Endpoint], tls: TlsFiles) -> Redis | RedisCluster:
-    common: dict[str, Any] = {
-        "username": address.username,
-        "password": address.password,
-        "socket_connect_timeout": CONNECT_TIMEOUT,
-        "socket_timeout": ANSWER_TIMEOUT,
-        "protocol": 2,
-    }
-    if address.tls:
-        common |= {"ssl": True, **tls_arguments(address, tls)}
-    if address.deployment is Deployment.CLUSTER:
-        nodes = [ClusterNode(host, port) for host, port in endpoints]  # type: ignore[no-untyped-call]
-        return RedisCluster(startup_nodes=nodes, **common)
-    if address.deployment is Deployment.UNIX:
-        return Redis(unix_socket_path=address.path, db=address.db, **common)
-    if address.deployment is Deployment.SENTINEL:
-        # `run` repeats a command itself, after it has asked for the master again.
-        common["retry"] = Retry(NoBackoff(), 0)
-    return Redis(endpoints[0].host, endpoints[0].port, db=address.db, **common)
+    def _connect(self) -> Redis | RedisCluster:
+        address = self._address
+        options: dict[str, Any] = {
+            "username": address.username,
+            "password": address.password,
+            "socket_connect_timeout": CONNECT_TIMEOUT,
+            "socket_timeout": ANSWER_TIMEOUT,
+            "protocol": 2,
+        }
+        if address.tls:
+            options |= {"ssl": True, **tls_arguments(address, self._tls)}
+        if address.deployment is Deployment.CLUSTER:
+            return connect_cluster(self._cluster, options)
+        options["db"] = address.db
+        if self._sentinels:
+            return self._sentinels.connect(ANSWER_TIMEOUT, options)
+        if address.deployment is Deployment.UNIX:
+            return Redis(unix_socket_path=address.path, **options)
+        return Redis(*address.endpoints[0], **options)
 
 
 def _unchanged(reply: Reply, **_: Any) -> Reply:

@@ -6,14 +6,18 @@ dropped without closing, or be closed while Python exits.
 
 import time
 from collections.abc import Sequence
+from typing import Any
 
 from redis import Redis
 from redis.backoff import NoBackoff
+from redis.connection import Connection
+from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import RedisError
 from redis.retry import Retry
 
+from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.redis.address import Address, Endpoint
-from forebay.spill.redis.replies import Reply
+from forebay.spill.redis.replies import Reply, parse_info
 from forebay.spill.redis.sentinel_link import ANSWER_SECONDS, Login, Questions, SentinelLink
 from forebay.spill.redis.sentinel_reports import (
     REPLACING,
@@ -22,6 +26,7 @@ from forebay.spill.redis.sentinel_reports import (
     Stage,
     latest,
     usable_master,
+    without_foreign,
     without_outdated,
 )
 from forebay.spill.settings import TlsFiles
@@ -54,24 +59,31 @@ class BlockingSentinels:
         timeout.
         """
 
-    def find_master(self, timeout: float) -> Endpoint:
-        """Return the master, after waiting up to `timeout` seconds for a failover. Raises `SpillUnavailableError`."""
+    def connect(self, timeout: float, options: dict[str, Any]) -> Redis:
+        """Return a client of the master with these redis-py `options`.
+
+        It waits up to `timeout` seconds for a failover, or for the Sentinels to notice a restart. Raises
+        `SpillUnavailableError`, or an error of redis-py.
+        """
         while True:
             try:
                 self._master = self._find_master()
-            except FailoverError as error:
+                client = _connect(self._master, options)
+            except (FailoverError, _WrongServerError) as error:
                 self._waiting_since = self._waiting_since or time.monotonic()
                 if time.monotonic() >= self._waiting_since + timeout:
+                    if isinstance(error, _WrongServerError):
+                        raise
                     raise FailoverError(f"{error}, and have not finished within {timeout:g} s") from None
                 time.sleep(POLL_SECONDS)
             else:
                 self._waiting_since = None
-                return self._master.endpoint
+                return client
 
     def has_failover_begun(self) -> bool:
         """Return whether a Sentinel reports a failover since the master was last found."""
         reports = self._ask([link for link in self._links if not link.is_silent])
-        report = latest(without_outdated(reports, self._master))
+        report = latest(without_outdated(self._own(reports), self._master))
         if report is None or self._master is None:
             return False
         return (report.stage, report.endpoint) != (Stage.SETTLED, self._master.endpoint)
@@ -84,15 +96,38 @@ class BlockingSentinels:
     def _find_master(self) -> MasterReport:
         silent = [link for link in self._links if link.is_silent]
         reports = self._ask([link for link in self._links if link not in silent])
-        if all(report.is_down for report in reports):
+        if all(report.is_down for report in self._own(reports)):
             reports += self._ask(silent)
-        report = usable_master(reports, {link.endpoint: link.problem for link in self._links})
+        report = usable_master(reports, self._master, {link.endpoint: link.problem for link in self._links})
         if report.stage is not Stage.SETTLED:  # A job does not learn which replicas have its writes.
             raise FailoverError(REPLACING.format(report.endpoint))
         return report
 
+    def _own(self, reports: Sequence[MasterReport]) -> list[MasterReport]:
+        return without_foreign(reports, self._master, len(self._links))
+
     def _ask(self, links: Sequence[_BlockingLink]) -> list[MasterReport]:
         return [report for link in links if (report := link.ask(self._address))]
+
+
+class _WrongServerError(RedisConnectionError):
+    """The address leads to another process than the master. redis-py must see this as a failure to connect."""
+
+
+def _connect(master: MasterReport, options: dict[str, Any]) -> Redis:
+    def check(connection: Connection) -> None:
+        connection.on_connect()  # type: ignore[no-untyped-call]
+        connection.send_command("INFO", "server")  # type: ignore[no-untyped-call]
+        try:
+            master.check(parse_info(connection.read_response()).get("run_id", ""))
+        except SpillUnavailableError as error:
+            raise _WrongServerError(str(error)) from None
+
+    # The caller repeats a command itself, after it has asked for the master again.
+    options = options | {"redis_connect_func": check, "retry": Retry(NoBackoff(), 0)}
+    client = Redis(*master.endpoint, **options)
+    client.connection_pool.release(client.connection_pool.get_connection())
+    return client
 
 
 class _BlockingLink(SentinelLink):

@@ -14,6 +14,7 @@ UNREACHABLE_MILLISECONDS = 5000
 A Sentinel does not promote such a replica to master.
 """
 REPLACING = "the Sentinels are replacing the master {}"
+FOREIGN = "the master {} belongs to another deployment, which is accepted only if most Sentinels of the URL report it"
 
 Fields = Mapping[str, str]
 
@@ -62,6 +63,22 @@ class MasterReport(NamedTuple):
 
     This includes replicas that it would never promote because their priority is 0.
     """
+    run_ids: frozenset[str] = frozenset()
+    """The ID of the master's process, if it is known. `usable_master` collects those of all Sentinels."""
+    servers: frozenset[Endpoint | str] | None = None
+    """The addresses and run IDs of the master and its replicas. It is None if the replicas are not available."""
+
+    def check(self, run_id: str) -> None:
+        """Raise `SpillUnavailableError` if the client has reached another process than the Sentinels do."""
+        if run_id and self.run_ids and run_id not in self.run_ids:
+            raise SpillUnavailableError(
+                f"the server at {self.endpoint} is not the one that the Sentinels monitor there. They notice a restart "
+                "within ten seconds. If this lasts, the address leads to another server: correct its DNS record"
+            )
+
+    def is_related(self, other: MasterReport) -> bool:
+        """Return whether two reports can be about the same deployment."""
+        return self.servers is None or other.servers is None or not self.servers.isdisjoint(other.servers)
 
     @classmethod
     def parse(cls, master: Fields, replicas: Sequence[Fields] | None, address: Endpoint | None) -> MasterReport:
@@ -83,15 +100,21 @@ class MasterReport(NamedTuple):
             excluded=None if replicas is None else frozenset(map(_endpoint, filter(_is_excluded, replicas))),
             promotable=frozenset(_endpoint(replica) for replica in replicas or () if not _is_excluded(replica)),
             reachable=frozenset(_endpoint(replica) for replica in replicas or () if not _is_down(replica)),
+            run_ids=frozenset({master.get("runid", "")} - {""}),
+            servers=None if replicas is None else _names([master, *replicas]),
         )
         if stage is Stage.PROMOTED and address:
             # A dead replica prolongs this stage. A user who may not ask for the new master waits for its end.
-            return report._replace(stage=Stage.SETTLED, endpoint=address, is_down=False)
+            return report._replace(stage=Stage.SETTLED, endpoint=address, is_down=False, run_ids=frozenset())
         return report
 
 
 def _endpoint(server: Fields) -> Endpoint:
     return Endpoint(server["ip"], int(server["port"]))
+
+
+def _names(servers: Sequence[Fields]) -> frozenset[Endpoint | str]:
+    return frozenset((*map(_endpoint, servers), *(server["runid"] for server in servers if server.get("runid"))))
 
 
 def _flags(server: Fields) -> set[str]:
@@ -135,6 +158,17 @@ def latest(reports: Sequence[MasterReport]) -> MasterReport | None:
     )
 
 
+def without_foreign(reports: Sequence[MasterReport], known: MasterReport | None, sentinels: int) -> list[MasterReport]:
+    """Filter out the reports of another deployment's Sentinels, which have taken over an address in the URL.
+
+    The right deployment is that of more than half of the URL's `sentinels`, or else that of the last accepted report.
+    """
+    agreeing = max(([each for each in reports if each.is_related(one)] for one in reports), key=len, default=[])
+    if 2 * len(agreeing) > (sentinels if known else len(reports)):
+        return agreeing
+    return [each for each in reports if not known or each.is_related(known)]
+
+
 def without_outdated(reports: Iterable[MasterReport], known: MasterReport | None) -> list[MasterReport]:
     """Filter out the reports of Sentinels that have missed a failover.
 
@@ -143,7 +177,9 @@ def without_outdated(reports: Iterable[MasterReport], known: MasterReport | None
     return [seen for seen in reports if not known or seen.epoch >= known.epoch or seen.endpoint == known.endpoint]
 
 
-def usable_master(reports: Sequence[MasterReport], problems: Mapping[Endpoint, str]) -> MasterReport:
+def usable_master(
+    reports: Sequence[MasterReport], known: MasterReport | None, problems: Mapping[Endpoint, str]
+) -> MasterReport:
     """Choose the Redis master to connect to from the Sentinels' reports, and return the chosen report.
 
     During a failover, a working master is still returned until a replica has been promoted, because a failover can
@@ -151,13 +187,17 @@ def usable_master(reports: Sequence[MasterReport], problems: Mapping[Endpoint, s
     failover.
 
     Raises `SpillUnavailableError` if no master is available. Its message includes `problems`, which has the error of
-    each Sentinel.
+    each Sentinel in the URL, or "". `known` is the last accepted report.
     """
-    report = latest(reports)
+    own = without_foreign(reports, known, len(problems))
+    report = latest(own)
     # Valkey also reports a working master as down at the start of a planned failover.
     if report and (report.stage is Stage.PROMOTED or (report.stage is Stage.FAILING_OVER and report.is_down)):
         raise FailoverError(REPLACING.format(report.endpoint))
     if report is None or report.is_down:
-        details = "; ".join(f"{sentinel}: {problem}" for sentinel, problem in problems.items() if problem)
-        raise SpillUnavailableError(f"no Sentinel reports an available master: {details}")
-    return report
+        details = [f"{sentinel}: {problem}" for sentinel, problem in problems.items() if problem]
+        details += [FOREIGN.format(each.endpoint) for each in reports if each not in own][:1]
+        raise SpillUnavailableError(f"no Sentinel reports an available master: {'; '.join(details)}")
+    # The Sentinels notice a restart at different times.
+    run_ids = [each.run_ids for each in own if each.endpoint == report.endpoint]
+    return report._replace(run_ids=frozenset().union(*run_ids))

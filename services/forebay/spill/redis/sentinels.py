@@ -14,7 +14,7 @@ from forebay.runtime.tasks import finished
 from forebay.spill.redis.address import Address, Endpoint
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.sentinel_link import ANSWER_SECONDS, Login, Questions, SentinelLink
-from forebay.spill.redis.sentinel_reports import MasterReport, latest, usable_master, without_outdated
+from forebay.spill.redis.sentinel_reports import MasterReport, latest, usable_master, without_foreign, without_outdated
 from forebay.spill.redis.tcp import TcpConnection, TlsConnection
 from forebay.spill.settings import SpillSettings
 
@@ -68,7 +68,7 @@ class Sentinels:
         for link, question in awaited.items():
             if not question.done():
                 link.is_silent = True
-        reports = without_outdated(_reports(list(awaited.values())), self._master)
+        reports = without_outdated(self._own_reports(list(awaited.values())), self._master)
         self._master = latest(reports) or self._master
         return reports
 
@@ -76,14 +76,23 @@ class Sentinels:
         """Return the master. Raises `SpillUnavailableError` if there is none."""
         questions = [link.ask(self.address) for link in self._links]
         _, pending = await asyncio.wait(questions, timeout=ANSWER_SECONDS)
-        while pending and all(report.is_down for report in _reports(questions)):
+        while pending and all(report.is_down for report in self._own_reports(questions)):
             _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
-        self._master = usable_master(_reports(questions), {link.endpoint: link.problem for link in self._links})
+        problems = {link.endpoint: link.problem for link in self._links}
+        self._master = usable_master(_reports(questions), self._master, problems)
         return self._master.endpoint
+
+    def check(self, run_id: str) -> None:
+        """Raise `SpillUnavailableError` if a server is not the master that `find_master` has found."""
+        if self._master:
+            self._master.check(run_id)
 
     async def close(self) -> None:
         """Close all connections."""
         await finished(asyncio.gather(*(link.close() for link in self._links)))
+
+    def _own_reports(self, questions: list[Question]) -> list[MasterReport]:
+        return without_foreign(_reports(questions), self._master, len(self._links))
 
 
 def _reports(questions: list[Question]) -> list[MasterReport]:

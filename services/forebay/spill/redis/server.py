@@ -9,6 +9,7 @@ from forebay.runtime import Backoff, BackoffSettings, Supervisor, SystemClock
 from forebay.spill.errors import SpillCheckError, SpillError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Endpoint
 from forebay.spill.redis.aof_sync import AofSyncBarrier
+from forebay.spill.redis.cluster_identity import ClusterIdentity
 from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.redis.session import RedisSession
 from forebay.spill.settings import RESTART, SpillSettings
@@ -46,13 +47,14 @@ class RedisServer:
         locate: Locate,
         settings: SpillSettings,
         listener: SessionListener,
-        sentinels: Sentinels | None = None,
+        identity: Sentinels | ClusterIdentity | None = None,
     ) -> None:
+        """Begin to connect. `identity` knows which servers belong to the deployment, if it has several."""
         self.endpoint: Endpoint | None = None
         """Target of the last connection attempt."""
         self._address = address
         self._locate = locate
-        self._sentinels = sentinels
+        self._identity = identity
         self._settings = settings
         self._listener = listener
         self._session: RedisSession | None = None
@@ -79,7 +81,7 @@ class RedisServer:
     @property
     def failing_over(self) -> bool:
         """Whether a Sentinel failover has delayed writes or replaced the master in the last few seconds."""
-        return self._sentinels is not None and self._sentinels.failing_over
+        return isinstance(self._identity, Sentinels) and self._identity.failing_over
 
     def session(self) -> RedisSession:
         """Return the open session, or raise `SpillUnavailableError` or `SpillCheckError` without waiting."""
@@ -136,7 +138,7 @@ class RedisServer:
 
     async def _attempt(self) -> RedisSession:
         self.endpoint = await self._locate()
-        session = RedisSession(self._address, self.endpoint, self._settings, self._ended, self._sentinels)
+        session = RedisSession(self._address, self.endpoint, self._settings, self._ended, self._identity)
         await session.open()
         try:
             await self._listener.joined(self, session)

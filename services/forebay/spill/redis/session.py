@@ -13,6 +13,7 @@ from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis import scripts
 from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.background_sync import until_background_sync
+from forebay.spill.redis.cluster_identity import ClusterIdentity
 from forebay.spill.redis.connection import PipelinedConnection, Send, new_connection
 from forebay.spill.redis.replies import Reply, parse_info
 from forebay.spill.redis.scripts import Command
@@ -82,7 +83,7 @@ class RedisSession:
         endpoint: Endpoint | None,
         settings: SpillSettings,
         on_ended: Callable[[], None],
-        sentinels: Sentinels | None = None,
+        identity: Sentinels | ClusterIdentity | None = None,
     ) -> None:
         """Create an unopened session. `on_ended` is called when it ends, before any waiting caller is woken."""
         self.run_id = ""
@@ -96,6 +97,9 @@ class RedisSession:
         self._on_ended = on_ended
         self._settings = settings
         self._address = address
+        self._endpoint = endpoint
+        self._identity = identity
+        sentinels = identity if isinstance(identity, Sentinels) else None
         self._connections = [
             PipelinedConnection(new_connection(address, endpoint, settings), self.fail) for _ in range(3)
         ]
@@ -237,6 +241,7 @@ class RedisSession:
         if isinstance(reply, ResponseError):
             raise SpillCheckError("acl", str(reply), ACL_REMEDY)
         info = parse_info(reply)
+        await self._check_identity(connection, info)
         check_server(info, self._address.deployment, persistent=self._address.persistent)
         if not self._address.persistent:
             # A hosted server may hide its run id. Verification finds a loss without it.
@@ -248,7 +253,19 @@ class RedisSession:
         is_valkey = "valkey_version" in info
         self.waits_for_syncs = not is_valkey and _numbers(info["redis_version"]) >= EXACT_WAITAOF_VERSION
         check_sync(_setting(appendfsync))
+        if not info.get("run_id"):
+            raise SpillCheckError("run_id", "", f"use a server whose INFO shows it, to notice restarts, {OPT_OUT}")
         return info["run_id"]
+
+    async def _check_identity(self, connection: PipelinedConnection, info: dict[str, str]) -> None:
+        """Raise `SpillUnavailableError` if a server of another deployment has taken over the address."""
+        if isinstance(self._identity, Sentinels):
+            self._identity.check(info.get("run_id", ""))
+        elif self._identity and self._endpoint:
+            (slots,) = await connection.run([("CLUSTER", "SLOTS")], self._settings.connect_timeout)
+            if isinstance(slots, ResponseError):
+                raise SpillUnavailableError(f"cannot check which Redis Cluster the server belongs to: {slots}")
+            self._identity.check(slots, self._endpoint)
 
 
 def _setting(reply: Reply) -> str:

@@ -8,7 +8,6 @@ import asyncio
 from collections import deque
 from collections.abc import Collection
 from contextlib import suppress
-from itertools import chain
 from typing import Protocol
 
 from redis.exceptions import NoPermissionError, RedisError, ResponseError
@@ -16,18 +15,14 @@ from redis.exceptions import NoPermissionError, RedisError, ResponseError
 from forebay.runtime import Supervisor
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Deployment, Endpoint
+from forebay.spill.redis.cluster_identity import SLOTS, ClusterIdentity, SlotMap
 from forebay.spill.redis.connection import new_connection
-from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.redis.server import RedisServer, SessionListener
 from forebay.spill.settings import RESTART, SpillSettings
 
-SLOTS = 16384
 REFRESH_INTERVAL = 0.5
 """Seconds between refreshes of the slot map while it is stale or a master is unavailable."""
-
-SlotMap = dict[range, list[Endpoint]]
-"""Maps each range of Redis Cluster hash slots to its servers: first the master, then its replicas."""
 
 
 class Topology(Protocol):
@@ -116,7 +111,8 @@ class ClusterTopology:
         self._listener = listener
         self._slots: list[RedisServer | None] = [None] * SLOTS
         self._servers: dict[Endpoint, RedisServer] = {}
-        self._nodes = deque(address.endpoints)
+        self._identity = ClusterIdentity(address.endpoints)
+        self._nodes = deque(self._identity.nodes)
         """The Redis Cluster nodes to ask for the slot map.
 
         They are asked in rotation, because any one node's map can be outdated.
@@ -169,7 +165,7 @@ class ClusterTopology:
         async def locate() -> Endpoint:
             return endpoint
 
-        return RedisServer(self._address, locate, self._settings, self._listener)
+        return RedisServer(self._address, locate, self._settings, self._listener, self._identity)
 
     async def _refresh_loop(self) -> None:
         while True:
@@ -189,36 +185,34 @@ class ClusterTopology:
             await asyncio.sleep(REFRESH_INTERVAL)
 
     async def _apply(self, slots: SlotMap) -> None:
-        masters = {master for master, *_ in slots.values()}
+        masters = {master for master, *_ in slots.servers.values()}
         removed = [self._servers.pop(endpoint) for endpoint in set(self._servers) - masters]
         fresh: list[RedisServer | None] = [None] * SLOTS
-        for covered, (master, *_) in slots.items():
+        for covered, (master, *_) in slots.servers.items():
             fresh[covered.start : covered.stop] = [self.at(master)] * len(covered)
         self._slots = fresh
-        nodes = dict.fromkeys(chain(self._address.endpoints, *slots.values()))
+        nodes = dict.fromkeys(self._identity.nodes)
         self._nodes = deque(node for node in dict.fromkeys((*self._nodes, *nodes)) if node in nodes)
         self._error = SpillUnavailableError("the cluster has no master for a slot")
         await asyncio.gather(*(server.close() for server in removed))
 
     async def _fetch_slots(self) -> SlotMap:
-        """Ask the cluster's nodes in turn for the slot map, until one returns a map of all slots.
+        """Ask the nodes in turn for the slot map, until there is a complete one of the right cluster.
 
-        If none does, return the map that covers the most slots.
+        If there is none, return that cluster's map that covers the most slots.
         """
-        best: SlotMap = {}
+        answers: dict[Endpoint, SlotMap] = {}
         errors: list[SpillUnavailableError | SpillCheckError] = []
-        for _ in range(len(self._nodes)):
+        for left in reversed(range(len(self._nodes))):
             endpoint = self._nodes[0]
             self._nodes.rotate(-1)
             try:
-                best = max(best, await self._query_slots(endpoint), key=_count_slots)
+                answers[endpoint] = await self._query_slots(endpoint)
             except (SpillUnavailableError, SpillCheckError) as error:
                 errors.append(error)
-            if _count_slots(best) == SLOTS:
-                break
-        if not best:
-            raise max(errors, key=lambda error: isinstance(error, SpillCheckError))
-        return best
+            if chosen := self._identity.choose(answers, is_final=not left):
+                return chosen
+        raise max(errors, key=lambda error: isinstance(error, SpillCheckError))
 
     async def _query_slots(self, endpoint: Endpoint) -> SlotMap:
         connection = new_connection(self._address, endpoint, self._settings)
@@ -235,21 +229,4 @@ class ClusterTopology:
             raise SpillUnavailableError(f"cannot read the cluster's slot map from {endpoint}: {error}") from error
         finally:
             await connection.disconnect(nowait=True)
-        if not reply:
-            raise SpillUnavailableError(f"{endpoint} knows no slots: create the cluster, or add this node to it")
-        return _parse_slots(reply, endpoint)
-
-
-def _parse_slots(reply: Reply, asked: Endpoint) -> SlotMap:
-    """Build a slot map from the result of CLUSTER SLOTS.
-
-    A node that is listed without a host gets the host of `asked`, the server that was queried.
-    """
-    return {
-        range(first, last + 1): [Endpoint(host.decode() if host else asked.host, port) for host, port, *_ in nodes]
-        for first, last, *nodes in reply
-    }
-
-
-def _count_slots(slots: SlotMap) -> int:
-    return sum(map(len, slots))
+        return SlotMap.parse(reply, endpoint)
