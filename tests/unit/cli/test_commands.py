@@ -194,6 +194,15 @@ def test_help_and_version_do_not_import_heavy_modules(arguments):
     assert subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()[-1] == "[]"
 
 
+@pytest.mark.parametrize("text", ["", "# nothing yet", "{apiVersion: v1, kind: Secret, metadata: {name: login}}"])
+def test_validate_says_that_it_found_no_resource(forebay, tmp_path, text):
+    (tmp_path / "store.yaml").write_text(text)
+    status, out, err = forebay("validate", "-f", tmp_path)
+    assert (status, out) == (0, "")
+    assert f"Warning: no Forebay resource was found in {tmp_path}" in err
+    assert "no Forebay resource" in json.loads(forebay("validate", "-f", tmp_path, "-o", "json")[1])["warnings"][-1]
+
+
 def test_validate_counts_one_resource_in_the_singular(forebay, tmp_path):
     manifest = "apiVersion: forebay.dev/v1alpha1\nkind: Store\nmetadata: {name: main}\nspec: {}"
     (tmp_path / "store.yaml").write_text(manifest)

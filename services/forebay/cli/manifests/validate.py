@@ -34,6 +34,9 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         raise
     identities = [resource.identity for resource in manifests.resources]
     warnings = list(manifests.warnings)
+    if not identities:
+        names = ", ".join(map(str, files))
+        warnings.append(f"no Forebay resource was found in {names}; check the path, and each apiVersion and kind")
     warnings += [
         f"{service.kind}/{service.metadata.name}: {warning}"
         for service in service_resources(manifests)
@@ -50,7 +53,8 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         resources = [{"kind": kind, "namespace": namespace, "name": name} for kind, namespace, name in identities]
         print_json({"valid": True, "problems": [], "warnings": warnings, "resources": resources})
     else:
-        print_table(f"{Count(len(identities), 'resource')}, no errors", ("kind", "namespace", "name"), identities)
+        if identities:
+            print_table(f"{Count(len(identities), 'resource')}, no errors", ("kind", "namespace", "name"), identities)
         for warning in warnings:
             echo(f"Warning: {warning}", err=True)
 
