@@ -12,6 +12,7 @@ from forebay_operator.reconcile.checks import check_ours
 from forebay_operator.reconcile.configuration.config_publisher import poll_pods
 from forebay_operator.reconcile.configuration.paused import Manifests
 from forebay_operator.reconcile.context import ReconcileContext
+from forebay_operator.resources import ServiceNames
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -24,12 +25,25 @@ async def with_needed_mirrors(store: Body, workload: Workload, clients: Sequence
     A reduction to 0 is not delayed.
     """
     wanted = store["spec"].get("mirrors", 0)
-    if not 0 < wanted < workload.replicas - 1:
+    previous = _deployed_mirrors(workload, stored().get(identity_of(store)))
+    if not 0 < wanted < previous:
         return store
-    previous = stored().get(identity_of(store), store)["spec"].get("mirrors", 0)
-    if previous <= wanted or not out_of_sync(workload, await poll_pods(clients), wanted + 1):
+    staying = [f"{ServiceNames(*identity_of(store)).main}-{ordinal}" for ordinal in range(wanted + 1)]
+    if not out_of_sync(workload, await poll_pods(clients), staying):
         return store
     return {**store, "spec": {**store["spec"], "mirrors": previous}}
+
+
+def _deployed_mirrors(workload: Workload, configured: Body | None) -> int:
+    """Return the number of mirrors that may hold a Store's confirmed messages.
+
+    Both the StatefulSet and the stored manifest `configured` record it, and a mirror needs both to receive messages.
+    Either may be missing: a resize replaces the StatefulSet, for example. Without both, the pods themselves count.
+    """
+    counts = [configured["spec"].get("mirrors", 0)] if configured else []
+    counts += [workload.replicas - 1] if workload.statefulset else []
+    ordinals = (int(name_of(pod).rpartition("-")[2]) for pod in workload.pods)
+    return min(counts, default=max(ordinals, default=0))
 
 
 async def clear_rolling_update(context: ReconcileContext, found: Body | None, objects: Sequence[Body]) -> None:

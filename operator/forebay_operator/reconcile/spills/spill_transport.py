@@ -56,11 +56,12 @@ async def transport_step(context: ReconcileContext, spill: Spill, secret: Body |
     wants_tls = spill.spec.managed is not None and spill.spec.managed.tls is not False
     wanted, former = (Transport.TLS, Transport.PLAIN) if wants_tls else (Transport.PLAIN, Transport.TLS)
     texts = secret_texts(secret or {})
-    if not (wants_tls or CHAIN in texts):
+    if URL in texts and not (wants_tls or CHAIN in texts):
         return TransportStep(wanted)
     names = SpillNames.of(spill)
     workload = await read_workload(context, spill, ROLE, names.valkey)
-    is_former_advertised = texts.get(URL, "").startswith(f"{former}:")
+    # Without the Secret, the services may still have the former URL.
+    is_former_advertised = URL not in texts or texts[URL].startswith(f"{former}:")
     is_former_served = not workload.template or serves(workload.template, former)
     users = await _users(context, names, former) if is_former_advertised or is_former_served else []
     if not users:

@@ -158,6 +158,6 @@ def test_pods_that_do_not_answer_are_replaced_only_if_they_are_not_ready():
 
 
 def test_scale_down_requires_only_the_remaining_pods_to_be_in_sync():
-    assert out_of_sync(workload(), views(0, 1), 2) == []
-    assert out_of_sync(workload(), views(0, 2), 2) == ["s-1"]
-    assert out_of_sync(workload(), views(), 2) == ["s-0", "s-1"]
+    assert out_of_sync(workload(), views(0, 1), ["s-0", "s-1"]) == []
+    assert out_of_sync(workload(), views(0, 2), ["s-0", "s-1"]) == ["s-1"]
+    assert out_of_sync(workload(), views(), ["s-0", "s-1"]) == ["s-0", "s-1"]

@@ -3,7 +3,8 @@
 import pytest
 
 from forebay_operator.conditions.common import find_condition
-from forebay_operator.kube.kinds import POD, ROLE_BINDING, STATEFUL_SET, STORE
+from forebay_operator.errors import PendingError
+from forebay_operator.kube.kinds import POD, ROLE_BINDING, SECRET, STATEFUL_SET, STORE
 from forebay_operator.permissions import PERMISSIONS
 from forebay_operator.queue import Depth
 from forebay_operator.resources import digest
@@ -132,6 +133,37 @@ async def test_mirrors_are_removed_once_the_pods_that_stay_are_in_sync(mirrored)
     assert mirrored.progress() == ("True", "ScalingDown", f"waiting for {NAME}-0 to be in sync before removing mirrors")
     await mirrored.in_sync(1, 2, 0)
     assert mirrored.sizes() == (2, 1)
+
+
+@pytest.mark.parametrize(
+    "lost",
+    [[STATEFUL_SET], [SECRET], [STATEFUL_SET, SECRET], [STATEFUL_SET, POD]],
+    ids=lambda kinds: "+".join(kind.kind for kind in kinds),
+)
+async def test_waiting_scale_down_survives_the_loss_of_the_objects_that_record_the_count(mirrored, lost):
+    await mirrored.in_sync(1, 2)
+    mirrored.apply(store(mirrors=1))
+    await mirrored.settle()
+    names = {STATEFUL_SET: [NAME], SECRET: [f"{NAME}-config"], POD: [f"{NAME}-{ordinal}" for ordinal in range(3)]}
+    for kind in lost:
+        for name in names[kind]:
+            mirrored.kube.remove(kind.kind, NAMESPACE, name)
+    mirrored.restart()
+    await mirrored.settle()
+    assert mirrored.sizes() == (3, 2)
+    await mirrored.in_sync(1, 2, 0)
+    assert mirrored.sizes() == (2, 1)
+
+
+async def test_resize_does_not_end_the_wait_of_a_scale_down(mirrored):
+    await mirrored.in_sync(1, 2)
+    mirrored.kube.slow.add(STATEFUL_SET.kind)
+    mirrored.apply(store(mirrors=1, storage={"size": "100GiB"}))
+    with pytest.raises(PendingError):
+        await mirrored.settle()
+    mirrored.kube.remove(STATEFUL_SET.kind, NAMESPACE, NAME)
+    await mirrored.settle()
+    assert mirrored.sizes() == (3, 2)
 
 
 async def test_mirrors_that_never_caught_up_can_be_removed(mirrored):

@@ -53,6 +53,16 @@ async def test_old_port_stays_open_until_the_last_pod_has_left_it(harness, old, 
     assert ports(harness) == (new, {new})
 
 
+@pytest.mark.parametrize(("old", "new"), [(PLAIN, TLS), (TLS, PLAIN)])
+async def test_lost_secret_skips_no_step_of_a_switch(harness, old, new):
+    await applied(harness, spill(managed={"tls": old == TLS}), outfeed())
+    await applied(harness, spill(managed={"tls": new == TLS}))
+    harness.delete(SECRET, "main-valkey")
+    await harness.verify()
+    await harness.verify()
+    assert ports(harness) == (old, {old, new})
+
+
 async def test_service_that_cannot_reach_the_server_is_not_restarted(switching):
     switching.service().degradations = (Degradation("SpillUnavailable", "loading", "Spill", "main"),)
     await switching.verify()
