@@ -5,8 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from forebay_operator.body import Body
-
-CONTAINER = "spark-kubernetes-executor"
+from forebay_operator.compactions.containers import EXECUTOR_CONTAINER
 
 
 @dataclass(frozen=True)
@@ -41,4 +40,4 @@ class ExecutorWait:
 
 def _running_container(pod: Body) -> Body | None:
     statuses = pod.get("status", {}).get("containerStatuses", ())
-    return next((one for one in statuses if one.get("name") == CONTAINER and "running" in one["state"]), None)
+    return next((one for one in statuses if one.get("name") == EXECUTOR_CONTAINER and "running" in one["state"]), None)

@@ -7,6 +7,7 @@ from datetime import datetime
 from typing import Any
 
 from forebay_operator.body import Body
+from forebay_operator.compactions.containers import has_sidecar, is_held_by_sidecar, own_container, pod_phase
 from forebay_operator.compactions.report import MAX_CAUSE_LENGTH, Report, application_cause, read_report
 from forebay_operator.compactions.run import (
     DUE,
@@ -57,6 +58,10 @@ def observe_run(body: Body, drivers: Sequence[Body], known: Run | None, now: dat
     if known is not None and known.state in _OPERATOR_STATES:
         return known
     run = _READERS[body["kind"]](body)
+    if body["kind"] == "Job":
+        if known is not None and known.state.is_final and known.state is not run.state:
+            return known  # Its container has decided it, and that pod may be gone.
+        run = _without_sidecars(run, body, drivers)
     run = _with_report(run, read_report(drivers[-1]) if drivers else None, known)
     if run.trigger is Trigger.CONTINUOUS and run.state is State.FAILED and _STOPPED.match(run.message):
         run = replace(run, state=State.CANCELLED, message="its driver pod was evicted or deleted")
@@ -68,9 +73,10 @@ def observe_run(body: Body, drivers: Sequence[Body], known: Run | None, now: dat
 def must_be_deleted(body: Body, known: Run | None) -> bool:
     """Return whether a run's Job or SparkApplication must be deleted to stop it.
 
-    That is the case if the operator has marked the run as cancelled or overdue, but the object is still active.
+    That is the case if the run has ended but the object is still active: because the operator has marked the run as
+    cancelled or overdue, or because a sidecar keeps a Job from ending.
     """
-    return known is not None and known.state in _OPERATOR_STATES and not _READERS[body["kind"]](body).state.is_final
+    return known is not None and known.state.is_final and not _READERS[body["kind"]](body).state.is_final
 
 
 def finalize_deleted(known: Run, now: datetime) -> Run:
@@ -85,6 +91,33 @@ def finalize_deleted(known: Run, now: datetime) -> Run:
         ended=now,
         message="its Job or SparkApplication was deleted before the run finished",
     )
+
+
+def _without_sidecars(run: Run, job: Body, pods: Sequence[Body]) -> Run:
+    """Return a Job's run with the state that it would have if its pods had only Forebay's container."""
+    pods = list(filter(has_sidecar, pods))
+    if succeeded := [pod for pod in pods if pod_phase(pod) == "Succeeded"]:
+        return replace(run, state=State.SUCCEEDED, message="", ended=_finished_at(succeeded[0]))
+    if not pods or run.state.is_final or run.state is State.SUSPENDED:
+        return run
+    pod = pods[-1]
+    if is_held_by_sidecar(pod):
+        has_retries = int(job.get("status", {}).get("failed") or 0) < job["spec"]["backoffLimit"]
+        if has_retries or _is_disrupted(pod):
+            return replace(run, state=State.RETRYING)
+        return replace(run, state=State.FAILED, ended=_finished_at(pod))
+    # A Job counts a pod as ready only if its sidecars are.
+    return replace(run, state=State.RUNNING) if own_container(pod).get("ready") else run
+
+
+def _finished_at(pod: Body) -> datetime | None:
+    return parse_optional_time(own_container(pod)["state"]["terminated"].get("finishedAt"))
+
+
+def _is_disrupted(pod: Body) -> bool:
+    """Return whether a pod was evicted or preempted, which Forebay's Jobs do not count as a failure."""
+    conditions = pod["status"].get("conditions", ())
+    return any((entry["type"], entry["status"]) == ("DisruptionTarget", "True") for entry in conditions)
 
 
 def _with_report(run: Run, report: Report | None, known: Run | None) -> Run:

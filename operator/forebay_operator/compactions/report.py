@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from forebay_operator.compactions.containers import own_container
+
 MAX_CAUSE_LENGTH = 600
 CAUSE_LINES = 3
 """Maximum number of entries quoted in the error message of a failed Spark job.
@@ -47,9 +49,11 @@ def read_report(pod: Mapping[str, Any]) -> Report | None:
     A job writes one line of JSON as its termination message. If it could not, Kubernetes substitutes the end of the
     log.
     """
-    for container in pod.get("status", {}).get("containerStatuses", ()):
-        if terminated := container.get("state", {}).get("terminated"):
-            return _read(terminated)
+    state = own_container(pod).get("state", {})
+    if terminated := state.get("terminated"):
+        return _read(terminated)
+    if "running" in state:
+        return None
     for container in pod.get("status", {}).get("initContainerStatuses", ()):
         terminated = container.get("state", {}).get("terminated", {})
         if terminated.get("exitCode"):

@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
-from forebay_operator.body import Body, name_of
+from forebay_operator.body import Body, is_terminating, name_of
 from forebay_operator.compactions import Run, State, Trigger, finalize_deleted, must_be_deleted, observe_run
+from forebay_operator.compactions.containers import FINAL_PHASES, failed_attempts, is_held_by_sidecar, pod_phase
 from forebay_operator.compactions.executors import ExecutorWait
 from forebay_operator.compactions.lost_pods import is_lost, silent_node
 from forebay_operator.conditions import ResourceIssue, diagnose_pod
@@ -18,7 +19,6 @@ from forebay_operator.resources.labels import UID
 from forebay_operator.resources.spark_pods import COMPONENT, DRIVER
 from forebay_operator.resources.spark_run import RUN
 
-FINAL_PHASES = ("Succeeded", "Failed")
 WAITING_STATES = (State.PENDING, State.STARTING, State.SUBMISSION_FAILED)
 DYNAMIC_ALLOCATION = "spark.dynamicAllocation.enabled"
 
@@ -92,7 +92,7 @@ class RunObjects:
         active = {run.name for run in runs if not run.state.is_final}
         pods = [pod for pod in self.pods if waits_for_ended or run_name(pod) in active]
         pods += [pod for pod in self.lost if run_name(pod) in active]
-        return lost_node_issue([pod for pod in pods if is_driver(pod)], now)
+        return lost_node_issue([pod for pod in pods if is_driver(pod) and not is_held_by_sidecar(pod)], now)
 
     def pending_pods(self, runs: Sequence[Run]) -> list[Body]:
         """Return the pods in the Pending phase that belong to unfinished runs."""
@@ -128,16 +128,23 @@ class RunObjects:
         return before.updated(executors, now, is_static=is_static)
 
     def to_delete(self, known: Sequence[Run], prunable: Sequence[Run]) -> list[Body]:
-        """Return the Jobs and SparkApplications to delete.
+        """Return the Jobs, SparkApplications and pods to delete.
 
-        They belong to the old runs in `prunable`, or to runs that are still active after the operator marked them as
-        cancelled or overdue.
+        The objects belong to the old runs in `prunable`, or are still active although their run has ended. The pods are
+        those that only a sidecar keeps running.
         """
         records = {run.name: run for run in known}
         names = {run.name for run in prunable}
-        return [
-            body for body in self.objects if name_of(body) in names or must_be_deleted(body, records.get(name_of(body)))
-        ]
+        found = []
+        for body in self.objects:
+            run, drivers = records.get(name_of(body)), self._drivers(body)
+            if name_of(body) in names or must_be_deleted(body, run):
+                found.append(body)
+            elif body["kind"] == JOB.kind:
+                found += failed_attempts(drivers)
+            elif run and run.state.is_final:  # Until then, the Spark operator would take the driver for lost.
+                found += [pod for pod in drivers if is_held_by_sidecar(pod) and not is_terminating(pod)]
+        return found
 
     def _is_waiting(self, run: Run) -> bool:
         pods = [pod for pod in self.pods if run_name(pod) == run.name]
@@ -179,8 +186,3 @@ def run_name(pod: Body) -> str:
 def is_driver(pod: Body) -> bool:
     """Return whether a pod is a Spark driver."""
     return bool(pod["metadata"]["labels"].get(COMPONENT) == DRIVER)
-
-
-def pod_phase(pod: Body) -> str:
-    """Return a pod's phase."""
-    return str(pod.get("status", {}).get("phase", "Pending"))

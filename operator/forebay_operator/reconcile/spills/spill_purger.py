@@ -11,6 +11,7 @@ import structlog
 from forebay.api.annotations import PURGE
 from forebay.api.v1alpha1 import Spill
 from forebay_operator.body import Body
+from forebay_operator.compactions.containers import failed_attempts, has_sidecar, pod_phase
 from forebay_operator.compactions.run import format_time
 from forebay_operator.errors import ConflictError
 from forebay_operator.kube.kinds import JOB, POD
@@ -21,6 +22,7 @@ from forebay_operator.resources import SpillNames, purge_job
 from forebay_operator.resources.labels import UID
 
 DETACHED_AT = "detachedAt"
+JOB_UID = "batch.kubernetes.io/controller-uid"
 POD_POLL_SECONDS = 5.0
 
 log = structlog.stdlib.get_logger(__name__)
@@ -57,7 +59,7 @@ class SpillPurger:
         wanted = purge_job(spill, kind, uid, self._context.settings)
         if job is not None:
             check_ours(job, wanted)
-            return has_succeeded(job)
+            return has_succeeded(job) or await self._has_container_succeeded(job)
         if await self._context.kube.list_all(POD, key.namespace, f"{UID}={uid}"):
             # A terminating pod may still write.
             self._context.put(key, Depth.RECONCILE, POD_POLL_SECONDS)
@@ -68,6 +70,17 @@ class SpillPurger:
             self._context.put(key)
         else:
             log.info("purging the keys of a deleted service", service=kind, uid=uid)
+        return False
+
+    async def _has_container_succeeded(self, job: Body) -> bool:
+        """Return whether the purge of an incomplete Job has succeeded, and stop what only a sidecar keeps running."""
+        kube, metadata = self._context.kube, job["metadata"]
+        pods = await kube.list_all(POD, metadata["namespace"], f"{JOB_UID}={metadata['uid']}")
+        if any(has_sidecar(pod) and pod_phase(pod) == "Succeeded" for pod in pods):
+            await kube.delete(job, "Background")
+            return True
+        for pod in failed_attempts(pods):
+            await kube.delete(pod, "Background")
         return False
 
 
