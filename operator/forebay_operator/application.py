@@ -19,6 +19,7 @@ from forebay_operator.errors import KubeError, LeadershipLostError
 from forebay_operator.handlers import watch
 from forebay_operator.health import API_SERVER, HealthServer, Heartbeat, warn_until_answered
 from forebay_operator.kube import Kind, KubeClient, connect
+from forebay_operator.kube.continuity import wait_for_discontinuity
 from forebay_operator.kube.index import ALL_NAMESPACES
 from forebay_operator.kube.kinds import RESOURCES
 from forebay_operator.leadership import leadership
@@ -96,7 +97,10 @@ class Application:
         await self._workers.run(self._reconciler.reconcile)
 
     async def _watch(self) -> None:
-        """Wait for the CRDs, then watch all kinds. Restart when the set of kinds or namespaces changes."""
+        """Wait for the CRDs, then watch all kinds.
+
+        The watches restart when the set of kinds or namespaces changes, and when they may have missed changes.
+        """
         while problem := await self._watch_problem():
             log.warning("cannot watch the API server yet", problem=problem)
             self._index.doubt()
@@ -110,7 +114,10 @@ class Application:
             changed.clear()
             self._index.doubt()
             scope = None if self._settings.watches_cluster else namespaces.accessible
-            await until(changed, watch(scope, self._handle_event, heartbeat.beat, kinds.watched), self._watch_secrets())
+            work = [watch(scope, self._handle_event, heartbeat.beat, kinds.watched), self._watch_secrets()]
+            if scope is None or scope:
+                work.append(wait_for_discontinuity(self._kube, scope[0] if scope else ALL_NAMESPACES))
+            await until(changed, *work)
 
     async def _watch_secrets(self) -> None:
         """Watch the Secrets in the namespaces that the operator manages, until cancelled.

@@ -135,6 +135,11 @@ class KubeClient:
         remaining: int | None = page["metadata"].get("remainingItemCount") if page["metadata"].get("continue") else 0
         return None if remaining is None else len(page["items"]) + remaining
 
+    async def revision(self, kind: Kind, namespace: str) -> int:
+        """Return the current revision of the etcd that stores a kind. At most one object's metadata is read."""
+        page = await self._send("list", kind, namespace, limit=1, header_params={"Accept": METADATA_LIST})
+        return int(page["metadata"]["resourceVersion"])
+
     async def _pages(
         self, kind: Kind, namespace: str, reduce: Callable[[Body], Body], options: dict[str, Any]
     ) -> tuple[list[Body], str]:

@@ -1,8 +1,11 @@
-"""The operator's watches recover from deleted CRDs and namespaces."""
+"""The operator's watches recover from deleted CRDs and namespaces, and from a restore of etcd."""
+
+import shutil
 
 import pytest
 
 from support.common.eventually import eventually
+from support.kube import etcd
 from support.kube.access import in_thread
 from support.kube.apiserver import ApiServer
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed, resource
@@ -34,6 +37,34 @@ async def test_operator_waits_for_missing_crds_at_startup(cluster: OperatorNames
         await in_thread(apiserver.install_resources, "spills.forebay.dev")
     await cluster.apply(*outfeed_with_spill())
     await cluster.until_ready()
+
+
+@pytest.mark.long("two outages in real time")
+async def test_operator_sees_new_resources_after_etcd_is_restored(cluster: OperatorNamespace, apiserver, tmp_path):
+    async def is_reconciled(name: str) -> None:
+        await cluster.apply(resource("Spill", name, url="redis://redis.example"))
+
+        async def has_status() -> bool:
+            return "status" in await cluster.client.get("Spill", cluster.namespace, name)
+
+        await eventually(has_status, within=60, every=0.2)
+
+    def back_up() -> None:
+        with apiserver.etcd_files() as files:
+            shutil.copytree(files, tmp_path / "backup")
+
+    def restore() -> None:
+        with apiserver.etcd_files() as files:
+            shutil.rmtree(files)
+            shutil.copytree(tmp_path / "backup", files)
+
+    await is_reconciled("first")
+    await in_thread(back_up)
+    await in_thread(etcd.write_entries, apiserver.etcd_urls[0], [{"key": "eA==", "value": "eA=="}] * 1000)
+    await is_reconciled("lost")
+    await in_thread(restore)
+    await is_reconciled("late")
+    assert cluster.operator.alive
 
 
 async def test_health_endpoint_reports_api_server_and_watch_state(cluster: OperatorNamespace):

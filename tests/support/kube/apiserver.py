@@ -190,6 +190,16 @@ class ApiServer:
             self.restart_controllers()
 
     @contextmanager
+    def etcd_files(self) -> Iterator[Path]:
+        """Stop the API server and etcd for the duration of the context, which gets etcd's directory."""
+        with self.stopped():
+            self.processes["etcd"].stop()
+            try:
+                yield self.directory / "etcd"
+            finally:
+                self._start_etcd()
+
+    @contextmanager
     def frozen(self) -> Iterator[None]:
         """Freeze the API server for the duration of the context: connections stay open, but requests and watches
         hang.
