@@ -110,7 +110,7 @@ PAGES = {
     "Shovel": KindPage("shovel.md", "deadLetter pause"),
     "Spill": KindPage("operations/redis.md", "managed url urlFrom"),
     "Compaction": KindPage("operations/compaction.md", "schedule threshold engine output objectStorage archive"),
-    "ScheduledBackup": KindPage("operations/backup-restore.md", "retention exclusive"),
+    "ScheduledBackup": KindPage("operations/backup-restore.md", "retention"),
 }
 SHARED: dict[type[Model], str] = {
     Reference: "Resource reference",

@@ -134,7 +134,6 @@ spec:
   location: s3://backups/shop/main
   objectStorage:
     secretRef: {name: bucket}
-  exclusive: true
 ---
 apiVersion: v1
 kind: Secret

@@ -1,5 +1,6 @@
 """Disaster recovery from a bucket, with the manifests that installed the services."""
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -50,6 +51,17 @@ def protect(service: Body) -> Body:
     )
 
 
+def previous_owner(team: ClusterNamespace, name: str) -> str:
+    """Wait until a ScheduledBackup is refused, and return the UID that its Ready condition names."""
+
+    def named() -> list[str]:
+        conditions = team.get("scheduledbackup", name).get("status", {}).get("conditions", ())
+        messages = " ".join(entry["message"] for entry in conditions if entry["type"] == "Ready")
+        return re.findall(r"takeOverFrom.*?([0-9a-f]{8}-[0-9a-f-]{27})", messages)
+
+    return until(named, within=READY_SECONDS)[0]
+
+
 async def test_deleted_namespace_returns_from_its_bucket_with_one_apply(
     release: Release, bucket_secret: Body, team: ClusterNamespace
 ):
@@ -68,6 +80,10 @@ async def test_deleted_namespace_returns_from_its_bucket_with_one_apply(
     release.create_namespaces()
     release.install()
     team.apply(bucket_secret, *services, *schedules)
+    # The restored services have new UIDs, so their backups are refused until they take the locations over.
+    for schedule in schedules:
+        schedule["spec"]["takeOverFrom"] = previous_owner(team, schedule["metadata"]["name"])
+    team.apply(*schedules)
     team.until_ready(READY_SECONDS)
 
     until(lambda: team.get("store", "main")["status"].get("inSync") == "2/2")

@@ -14,7 +14,6 @@ matchConstraints:
     - conduitnodes
     - outfeeds
     - routers
-    - scheduledbackups
     - shovels
     - stores
 variables:
@@ -55,12 +54,6 @@ validations:
   messageExpression: '"Outfeed/" + string(object.metadata.name) + ": spec.restoreFrom.allowEmpty: is true, so a mistyped location
     starts the Outfeed without its data; remove it once the first backup exists, or add the annotation `forebay.dev/ignore-warnings:
     spec.restoreFrom.allowEmpty`"'
-- expression: request.kind.kind != "ScheduledBackup" || "spec.exclusive" in variables.ignored || !((!(has(variables.spec.exclusive))
-    || has(variables.spec.exclusive) && variables.spec.exclusive == false) && (variables.applied != '' || size(variables.owned)
-    > 0) && !(variables.applied.contains("\"exclusive\":") || variables.owned.exists(fields, "f:exclusive" in fields)) &&
-    !(has(variables.spec.takeOverFrom)))
-  messageExpression: '"ScheduledBackup/" + string(object.metadata.name) + ": spec.exclusive: is not set, so a copy in a recovery
-    drill can add to these backups and delete them; set it to true, or to false to accept every copy of the service"'
 - expression: request.kind.kind != "Outfeed" || "spec.serverNames" in variables.ignored || !(has(variables.spec.tls) && !(has(variables.spec.tls)
     && has(variables.spec.tls.trustClients) && variables.spec.tls.trustClients == false) && has(variables.spec.serverNames)
     && variables.spec.serverNames.exists(item, true))

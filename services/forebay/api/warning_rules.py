@@ -105,13 +105,6 @@ DEFAULTS = (
     ),
     _empty_start("Store"),
     _empty_start("Outfeed"),
-    WarningRule(
-        "ScheduledBackup",
-        "exclusive",
-        AllOf(Unchosen("exclusive", False), Not(Has("takeOverFrom"))),
-        "is not set, so a copy in a recovery drill can add to these backups and delete them",
-        "set it to true, or to false to accept every copy of the service",
-    ),
 )
 """The rules that warn about settings, mostly defaults, that can lose data or stop the flow of messages."""
 

@@ -45,6 +45,8 @@ class BackupInfo(BaseModel):
     """The service's `spec.storage.size`, in bytes."""
     origin: str = ""
     """Random ID of the service's data, as recorded in its catalog file. Empty if unknown."""
+    uid: str = ""
+    """The service's `metadata.uid`, which a restored copy does not share. Empty up to release 0.11.0."""
 
 
 def checksum_line(digest: str, name: str) -> bytes:

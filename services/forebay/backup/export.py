@@ -108,4 +108,5 @@ def _describe(resource: Store | Outfeed, directory: Path) -> BackupInfo:
         release=version("forebay"),
         storage_size=resource.spec.storage.size,
         origin=origin,
+        uid=resource.metadata.uid,
     )

@@ -27,7 +27,7 @@ from forebay.backup.errors import ArchiveError, BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.retention import StoredBackup, backup_name, expired, source_of
 from forebay.runtime.object_storage.access import S3Access, unset_keys
-from forebay.runtime.object_storage.client import confirm_empty_listing, delete_object, open_bucket
+from forebay.runtime.object_storage.client import confirm_empty_listing, delete_object, open_bucket, put_object
 from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.runtime.object_storage.errors import converted
 from forebay.runtime.object_storage.roles import POD_IDENTITY_REMEDY
@@ -43,15 +43,18 @@ MAX_WRITER_BYTES = 128
 
 
 class Reservation(NamedTuple):
-    """A request to reserve a backup location for one installation of a service.
+    """How a backup claims its location for one installation of a service.
 
     An installation is identified by its writer ID. The service's name and data cannot identify it, because a restored
-    copy has the same ones. Only backups that ask for a reservation check who holds the location.
+    copy has the same ones. A location that another installation holds refuses every backup.
     """
 
-    writer: str
+    writer: str = ""
+    """The writer ID. Defaults to the service's UID, as the backup states it."""
     previous: str = ""
     """The writer ID of an earlier installation. If it holds the backup location, the new writer may take it over."""
+    is_exclusive: bool = True
+    """Whether to reserve a location that nobody holds."""
 
 
 class BackupRepository:
@@ -96,11 +99,11 @@ class BackupRepository:
         """Return an archive as a file."""
         return open_object(self._store, f"{self._prefix}{backup.name}.tar", backup.size, self._bucket_uri)
 
-    def begin(self, info: BackupInfo, reservation: Reservation | None = None) -> Upload:
+    def begin(self, info: BackupInfo, reservation: Reservation) -> Upload:
         """Start uploading a backup archive, and return the upload.
 
-        Raises `LocationError` if the location has backups of other data. With a `reservation`, it also does so if
-        another installation holds the location and the reservation does not name it as `previous`.
+        Raises `LocationError` if the location has backups of other data, or if another installation holds it and
+        `reservation` does not name that one as `previous`.
         """
         service, name = f"{info.kind} {info.namespace}/{info.name}", backup_name(info)
         if not info.origin:
@@ -113,30 +116,33 @@ class BackupRepository:
                 )
             if other.name >= name:
                 raise BackupError(f"{other.name} is not older than {name}: run it again, or correct the clock")
-        if reservation:
-            self._reserve(reservation)
+        self._reserve(reservation._replace(writer=reservation.writer or info.uid))
         part_bytes = part_size(info.storage_size)
         return Upload(self._open_bucket(part_bytes), f"{self._prefix}{name}.tar", part_bytes, self._bucket_uri)
 
     def _reserve(self, reservation: Reservation) -> None:
-        if not _is_writer(reservation.writer):
+        if reservation.writer and not _is_writer(reservation.writer):
             raise LocationError(f"invalid writer {reservation.writer!r:.80}: expected {WRITER.expected}, up to 64")
         key = f"{self._prefix}writer"
         current = None
         with suppress(FileNotFoundError), converted(f"read {self._bucket_uri}/{key}"):
             current = bytes(self._store.get_range(key, start=0, length=MAX_WRITER_BYTES)).decode("latin-1").strip()
-        if current == reservation.writer:
-            return
         if current is not None and not _is_writer(current):
             raise LocationError(f"{self.location}/writer does not name a writer: delete it, or use another location")
+        if current == reservation.writer or not (current or (reservation.writer and reservation.is_exclusive)):
+            return
+        if not reservation.writer:
+            raise LocationError(
+                f"{self.location} is reserved, and the service does not report its UID: "
+                "upgrade the service, or state its identity with --writer"
+            )
         if current not in (None, reservation.previous):
             raise LocationError(
                 f"{self.location} is reserved for another installation: in a drill, use another location; "
                 f"if that installation is gone, set spec.takeOverFrom (--take-over-from) to {current}"
             )
         # Not every server has conditional writes. Of two first writers, one is refused from its next backup on.
-        with converted(f"write {self._bucket_uri}/{key}"):
-            self._store.put(key, reservation.writer.encode())
+        put_object(self._store, key, reservation.writer.encode(), f"write {self._bucket_uri}/{key}")
 
     def commit(self, info: BackupInfo, upload: Upload) -> StoredBackup:
         """Finish uploading a backup, download it again to check all checksums, and only then mark it as verified."""
@@ -150,8 +156,7 @@ class BackupRepository:
                 self._delete(backup)
             raise BackupError(f"{backup.name} did not read back from {self.location}: {error}") from error
         key = f"{self._prefix}{backup.name}.json"
-        with converted(f"write {self._bucket_uri}/{key}"):
-            self._store.put(key, info.model_dump_json().encode())
+        put_object(self._store, key, info.model_dump_json().encode(), f"write {self._bucket_uri}/{key}")
         return backup
 
     def prune(self, new: StoredBackup, keep_last: int, keep_for: timedelta, keep: str = "") -> list[StoredBackup]:

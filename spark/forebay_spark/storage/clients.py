@@ -11,7 +11,7 @@ from urllib.parse import quote, urlsplit
 
 from forebay.runtime.network.proxy import arrow_proxy_options, object_store_proxy_options
 from forebay.runtime.object_storage.access import KEYS, S3Access
-from forebay.runtime.object_storage.client import RETRY_DELAYS, TIMEOUT
+from forebay.runtime.object_storage.client import RETRY_DELAYS, TIMEOUT, checksum_options
 from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.util.bucket_uris import FORMS
 from forebay_spark.errors import OptionError
@@ -112,6 +112,7 @@ def delta_location(location: Location, spark: "SparkSession | None" = None) -> t
         "AWS_ALLOW_HTTP": str(access.endpoint.startswith("http:")).lower(),
         "AWS_CONDITIONAL_PUT": "etag",
         "AWS_EC2_METADATA_DISABLED": "true",
+        **checksum_options(),
         **object_store_proxy_options(access.endpoint),
     }
     return f"s3://{bucket}{quote(str(location.path))}", {name: value for name, value in options.items() if value}

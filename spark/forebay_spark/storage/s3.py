@@ -13,7 +13,13 @@ from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Literal, cast
 
 from forebay.runtime.object_storage.access import S3Access
-from forebay.runtime.object_storage.client import RETRY_DELAYS, confirm_empty_listing, delete_object, open_bucket
+from forebay.runtime.object_storage.client import (
+    RETRY_DELAYS,
+    confirm_empty_listing,
+    delete_object,
+    open_bucket,
+    put_object,
+)
 from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.runtime.object_storage.errors import BUSY, StorageError, converted
 from forebay_spark.runtime.locations import Location
@@ -84,8 +90,7 @@ class S3Storage(Storage):
 
     def write(self, file: Location, data: bytes) -> None:
         """Upload the object, which becomes visible when it is complete."""
-        with converted(f"write {file}"):
-            self._store.put(_key(file), data)
+        put_object(self._store, _key(file), data, f"write {file}")
 
     def version(self, file: Location) -> str | None:
         """Return the object's version, which is empty if the server sends none."""

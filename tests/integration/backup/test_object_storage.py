@@ -3,13 +3,16 @@
 import asyncio
 import random
 import shutil
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import pytest
+from botocore.session import Session
 
 from forebay.backup.errors import ArchiveError, BackupError, LocationError
 from forebay.backup.repository import BackupRepository, Reservation
+from forebay.cli.backup import object_storage
 from forebay.cli.backup.bootstrap import restore_stored
+from forebay.cli.options import Output
 from forebay.runtime.config.document import ConfigDocument, encode
 from forebay.runtime.object_storage.errors import StorageError
 from forebay.runtime.object_storage.transfer import MIN_PART_BYTES
@@ -19,7 +22,7 @@ from support.common.commands import run_command
 from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.peers import seaweedfs
-from support.peers.s3_proxy import Request, send, serving
+from support.peers.s3_proxy import Request, error, send, serving, with_object_lock
 from support.store.server import IDENTITY
 
 pytestmark = pytest.mark.external
@@ -67,6 +70,98 @@ def test_archive_of_several_parts_survives_lost_responses(s3, repository, tmp_pa
     assert seen > {"1", "2", "3"}
 
 
+@pytest.fixture
+def locked_bucket(s3):
+    """The location of a bucket with Object Lock and a default retention, and a client for it."""
+    keys = {"aws_access_key_id": seaweedfs.ACCESS_KEY, "aws_secret_access_key": seaweedfs.SECRET_KEY}
+    client = Session().create_client("s3", seaweedfs.REGION, endpoint_url=s3.endpoint, **keys)
+    client.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+    lock = {"ObjectLockEnabled": "Enabled", "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}}
+    client.put_object_lock_configuration(Bucket="locked", ObjectLockConfiguration=lock)
+    yield "s3://locked/main", client
+    client.close()
+
+
+def test_bucket_with_object_lock_takes_backups_and_keeps_the_versions_of_deleted_ones(s3, locked_bucket, tmp_path):
+    location, client = locked_bucket
+    repository = BackupRepository(location, s3.environment)
+    content = random.Random(1).randbytes(MIN_PART_BYTES)
+    old = upload(repository, of_day(1, uid="original"))
+    new = upload(repository, of_day(2, content, uid="recovered"), Reservation(previous="original"))
+    assert (repository.prune(new, 1, timedelta()), repository.backups()) == ([old], [new])
+    versions = client.list_object_versions(Bucket="locked")["Versions"]
+    assert f"main/{old.name}.tar" in [version["Key"] for version in versions]
+    restore_stored(repository, "", "Store", tmp_path / "main", allow_empty=False)
+    assert (tmp_path / "main" / "file").read_bytes() == content
+
+
+def test_every_object_and_part_has_the_checksum_that_object_lock_requires(s3, repository):
+    with serving(with_object_lock(s3)) as proxy:
+        locked = BackupRepository(repository.location, s3.environment | {"AWS_ENDPOINT_URL": proxy})
+        stored = [upload(locked, of_day(day, bytes(size), uid="a")) for day, size in enumerate((1, MIN_PART_BYTES))]
+    assert repository.backups() == stored
+
+
+def test_server_without_checksums_takes_backups_once_they_are_turned_off(s3, repository, monkeypatch):
+    def refuse_checksums(request):
+        has_checksum = any(name.startswith("x-amz-checksum") for name in request.headers)
+        return error(501, "NotImplemented") if has_checksum else send(s3, request)
+
+    def back_up():
+        return upload(BackupRepository(repository.location, s3.environment | {"AWS_ENDPOINT_URL": proxy}), of_day(1))
+
+    monkeypatch.setattr("forebay.backup.repository.RETRIES", 0)
+    with serving(refuse_checksums) as proxy:
+        with pytest.raises(StorageError, match="set AWS_REQUEST_CHECKSUM_CALCULATION=when_required"):
+            back_up()
+        monkeypatch.setenv("AWS_REQUEST_CHECKSUM_CALCULATION", "when_required")
+        assert [back_up()] == repository.backups()
+
+
+async def test_backup_survives_a_request_timeout_of_each_object_and_of_a_part(s3, repository, make_store):
+    def time_out_once(request):
+        kind = "part" if "partNumber" in request.path else request.path.rpartition("/")[2].rpartition(".")[2]
+        if request.method == "PUT" and kind not in timed_out:
+            timed_out.add(kind)
+            return error(400, "RequestTimeout")
+        return send(s3, request)
+
+    timed_out = set()
+
+    store = make_store()
+    await store.start()
+    (store.data / "large").write_bytes(bytes(MIN_PART_BYTES))
+    with serving(time_out_once) as proxy:
+        flaky = BackupRepository(repository.location, s3.environment | {"AWS_ENDPOINT_URL": proxy})
+        await object_storage.upload_backup(flaky, store.address, None, None, None, Output.JSON, Reservation())
+    assert timed_out == {"writer", "part", "json"}
+    assert [backup.verified for backup in repository.backups()] == [True]
+
+
+async def test_restored_copy_leaves_the_backups_alone_until_it_takes_the_location_over(s3, repository, make_store):
+    async def back_up(*options):
+        words = "forebay", "backup", "upload", repository.location, "--address", store.address, "--keep-last=1"
+        return await run_command([*words, *options], s3.environment, within=180)
+
+    store = make_store()
+    await store.start()
+    assert (await back_up()).status == 0
+    before = repository.backups()
+
+    await store.kill()
+    shutil.rmtree(store.data)
+    restore_stored(repository, "", "Store", store.data, allow_empty=False)
+    original = store.uids.pop(f"Store/{IDENTITY[1]}")
+    await store.start()
+    await eventually(lambda: datetime.now(UTC) > before[0].created + timedelta(seconds=1))
+    for options in ((), ("--no-exclusive",)):
+        refused = await back_up(*options)
+        assert (refused.status, original in refused.err, repository.backups()) == (2, True, before)
+    assert (await back_up("--no-exclusive", "--take-over-from", original)).status == 2
+    assert (await back_up("--take-over-from", original)).status == 0
+    assert repository.backups() > before
+
+
 def test_retention_deletes_old_backups_and_no_other_object(s3, repository):
     first, *kept = (upload(repository, of_day(day)) for day in range(3))
     others = ["notes.tar", f"nested/{first.name}.tar"]
@@ -79,16 +174,16 @@ def test_retention_deletes_old_backups_and_no_other_object(s3, repository):
 
 
 @pytest.mark.parametrize(
-    ("data", "error", "message"),
+    ("data", "kind", "message"),
     [
         pytest.param(of_day(2).replace(b"message", b"massage"), BackupError, "did not read back", id="damaged"),
         pytest.param(of_day(1, b"other"), BackupError, "is not older", id="same time"),
         pytest.param(of_day(2, origin=""), LocationError, "does not identify its data", id="no origin"),
     ],
 )
-def test_failed_backup_leaves_the_location_unchanged(repository, data, error, message):
+def test_failed_backup_leaves_the_location_unchanged(repository, data, kind, message):
     good = upload(repository, of_day(1))
-    with pytest.raises(error, match=message):
+    with pytest.raises(kind, match=message):
         upload(repository, data)
     assert repository.backups() == [good]
 

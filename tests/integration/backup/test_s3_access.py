@@ -7,11 +7,11 @@ import pytest
 from forebay.backup.errors import LocationError
 from forebay.backup.repository import BackupRepository
 from forebay.backup.retention import StoredBackup
-from forebay.runtime.object_storage.errors import StorageError
+from forebay.runtime.object_storage.errors import StorageError, converted
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import arrow_files, delta_location
 from support.peers.fake_aws import KEYS, LOCATION, FakeCloud
-from support.peers.s3_proxy import Response, serving
+from support.peers.s3_proxy import Response, error, serving
 
 pytestmark = pytest.mark.slow
 
@@ -87,3 +87,42 @@ def test_a_web_page_is_taken_neither_for_an_empty_location_nor_for_a_range():
             repository.backups()
         with repository.open(StoredBackup("name", 9, True)) as file, pytest.raises(StorageError, match="Range header"):
             file.read()
+
+
+@pytest.mark.parametrize(
+    ("status", "code", "remedy"),
+    [
+        (403, "InvalidObjectState", "archive tier, so restore it"),
+        (400, "KMS.DisabledException", "KMS key exists and is enabled"),
+        (400, "ExpiredToken", "renew AWS_SESSION_TOKEN"),
+        (403, "AccessDenied", "check AWS_ACCESS_KEY_ID"),
+        (400, "RequestTimeout", "check the network"),
+        (404, "NoSuchUpload", "unfinished upload was removed"),
+        (409, "ObjectLocked", "keepFor"),
+        (500, "InternalError", "try again later"),
+        (400, "SomethingNew", "look up this code"),
+        (400, "", "check AWS_ENDPOINT_URL"),
+    ],
+)
+def test_error_of_the_storage_gets_its_own_remedy_and_keeps_its_code(status, code, remedy, monkeypatch):
+    monkeypatch.setattr("forebay.backup.repository.RETRIES", 0)
+    with serving(lambda request: error(status, code)) as url:
+        repository = BackupRepository(LOCATION, KEYS | {"AWS_ENDPOINT_URL": url})
+        with repository.open(StoredBackup("name", 9, True)) as file, pytest.raises(StorageError) as raised:
+            file.read()
+    assert remedy in str(raised.value)
+    assert str(raised.value).endswith(f"(HTTP {status} {code}".strip() + ")")
+
+
+@pytest.mark.parametrize(
+    ("uri", "status", "code", "remedy"),
+    [
+        ("gs://backups/a", 403, "RetentionPolicyNotMet", "keepFor"),
+        ("gs://backups/a", 403, "AccessDenied", "roles/storage.objectUser"),
+        ("abfss://backups@account.dfs.core.windows.net/a", 409, "BlobArchived", "archive tier"),
+        ("abfss://backups@account.dfs.core.windows.net/a", 403, "AuthorizationFailure", "Blob Data Contributor"),
+    ],
+)
+def test_refusal_of_another_cloud_blames_the_credentials_only_without_a_known_cause(uri, status, code, remedy):
+    with pytest.raises(StorageError, match=remedy), converted(f"delete {uri}"):
+        raise OSError(f"Server returned non-2xx status code: {status}: <Error><Code>{code}</Code></Error>")

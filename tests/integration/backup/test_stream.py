@@ -14,6 +14,7 @@ from forebay.backup import servicer
 from forebay.backup.export import BackupExport
 from forebay.backup.image import RETAINED
 from forebay.backup.reader import ArchiveReader
+from forebay.backup.repository import Reservation
 from forebay.cli.backup.object_storage import upload_backup
 from forebay.cli.backup.save import back_up
 from forebay.cli.errors import CliError
@@ -86,7 +87,7 @@ async def test_upload_names_its_location_when_that_is_too_slow(store, monkeypatc
     upload = Mock(write=write_slowly)
     repository = Mock(location="gs://backups/main", begin=lambda info, reservation: upload)
     with pytest.raises(CliError, match="the upload to gs://backups/main was too slow"):
-        await upload_backup(repository, store.address, None, None, None, Output.JSON)
+        await upload_backup(repository, store.address, None, None, None, Output.JSON, Reservation())
     upload.abort.assert_called_once()
 
 

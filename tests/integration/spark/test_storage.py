@@ -16,7 +16,7 @@ from forebay_spark.storage import ConflictError, UnfencedError, arrow_files, del
 from forebay_spark.storage.hadoop import HadoopStorage
 from support.common.ports import free_port
 from support.peers.cloud_fixtures import use_cloud
-from support.peers.s3_proxy import Response, send
+from support.peers.s3_proxy import Response, error, send, with_object_lock
 from support.peers.seaweedfs import ACCESS_KEY, SECRET_KEY
 
 pytestmark = pytest.mark.slow
@@ -185,6 +185,32 @@ def test_deltalake_and_arrow_reach_the_same_files(root):
     with files.open().open_input_file(files.path(commit)) as stream:
         assert stream.read() == open_storage(None, root).read(commit)
     assert SECRET_KEY not in repr(files)
+
+
+def test_commits_have_the_checksum_that_object_lock_requires(s3_server, s3_root, intercept):
+    intercept(with_object_lock(s3_server))
+    storage = open_storage(None, s3_root)
+    storage.write(s3_root / "plain", b"1")
+    storage.replace(s3_root / "conditional", b"1", None)
+    uri, options = delta_location(s3_root)
+    write_deltalake(uri, pa.table({"n": [1]}), storage_options=options)
+    DeltaTable(uri, storage_options=options).create_checkpoint()
+    assert storage.version(s3_root / "_delta_log/_last_checkpoint")
+
+
+def test_a_write_is_repeated_after_the_server_has_timed_out(s3_server, s3_root, intercept):
+    def time_out_once(request):
+        if request.method == "PUT" and request.path not in timed_out:
+            timed_out.add(request.path)
+            return error(400, "RequestTimeout")
+        return send(s3_server, request)
+
+    timed_out = set()
+    intercept(time_out_once)
+    storage = open_storage(None, s3_root)
+    storage.write(s3_root / "plain", b"1")
+    storage.replace(s3_root / "conditional", b"1", None)
+    assert len(storage.files(s3_root)) == len(timed_out) == 2
 
 
 def test_hadoop_settings_override_the_environment(spark, s3_root, bucket_setting, monkeypatch):

@@ -64,3 +64,20 @@ def serving(answer: Callable[[Request], Response | None]) -> Iterator[str]:
             yield f"http://127.0.0.1:{server.server_port}"
         finally:
             server.shutdown()
+
+
+def error(status: int, code: str) -> Response:
+    """Return an error response with a code, as S3 writes it."""
+    return Response(status, {}, f"<Error><Code>{code}</Code><Message>secret</Message></Error>".encode())
+
+
+def with_object_lock(server: S3Server) -> Callable[[Request], Response]:
+    """Return a proxy function that imitates a rule of S3's Object Lock: every upload needs a checksum."""
+
+    def answer(request: Request) -> Response:
+        has_checksum = any(name.startswith(("x-amz-checksum-", "content-md5")) for name in request.headers)
+        if request.method == "PUT" and not (has_checksum or "x-amz-copy-source" in request.headers):
+            return error(400, "InvalidRequest")
+        return send(server, request)
+
+    return answer

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:eeddd1e96730ef16b2f2053c738b0b59cea891e2f7e0e427f94fc1eabbca0171
+    forebay.dev/checksum: sha256:94eee3d303923e9d17285a92efaf277824422db5469dda1f1f3d75727c4a3c14
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -156,15 +156,15 @@ spec:
                   message: is required; set it, or set workloadIdentity to true
                   fieldPath: .secretRef
               exclusive:
-                description: Whether `location` accepts backups only from this Store or Outfeed, identified by its UID. Backups
-                  from a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate the
-                  target, set `takeOverFrom`.
+                description: 'Whether to reserve `location` for this Store or Outfeed, identified by its UID. Default: true.
+                  Backups from a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate
+                  the target, set `takeOverFrom`. With `false`, a backup is still refused if another UID has reserved the
+                  location.'
                 type: boolean
-                default: false
               takeOverFrom:
-                description: ID of the previous owner of an exclusive backup location, from which this resource takes the
-                  location over. Copy the ID from the error of the refused backup. Setting it implies `exclusive`. It can
-                  stay in the manifest afterward, because it permits a takeover only from that owner.
+                description: ID of the previous owner of the backup location, from which this resource takes the location
+                  over. Copy the ID from the error of the refused backup. Setting it implies `exclusive`. It can stay in the
+                  manifest afterward, because it permits a takeover only from that owner.
                 type: string
                 maxLength: 64
                 x-kubernetes-validations:

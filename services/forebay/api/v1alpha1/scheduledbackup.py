@@ -96,14 +96,14 @@ class ScheduledBackupSpec(Model):
 
     The credentials must allow listing, reading, writing and deleting objects.
     """
-    exclusive: Flag = False
-    """Whether `location` accepts backups only from this Store or Outfeed, identified by its UID.
+    exclusive: Flag | None = None
+    """Whether to reserve `location` for this Store or Outfeed, identified by its UID. Default: true.
 
     Backups from a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate the
-    target, set `takeOverFrom`.
+    target, set `takeOverFrom`. With `false`, a backup is still refused if another UID has reserved the location.
     """
     take_over_from: Writer | None = None
-    """ID of the previous owner of an exclusive backup location, from which this resource takes the location over.
+    """ID of the previous owner of the backup location, from which this resource takes the location over.
 
     Copy the ID from the error of the refused backup. Setting it implies `exclusive`. It can stay in the manifest
     afterward, because it permits a takeover only from that owner.
@@ -119,8 +119,8 @@ class ScheduledBackupSpec(Model):
 
     @property
     def is_exclusive(self) -> bool:
-        """Whether the backup location is reserved for one target, because `exclusive` or `takeOverFrom` is set."""
-        return self.exclusive or self.take_over_from is not None
+        """Whether the backup location is reserved for one target."""
+        return self.exclusive is not False or self.take_over_from is not None
 
 
 class ScheduledBackup(Resource):

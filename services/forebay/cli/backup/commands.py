@@ -98,18 +98,22 @@ def upload(
         ),
     ] = None,
     keep: Annotated[str, typer.Option(metavar="NAME", help="Never delete this backup.")] = "",
+    exclusive: Annotated[
+        bool, typer.Option(help="Reserve the location, so that it refuses the backups of a restored copy.")
+    ] = True,
     writer: Annotated[
-        str,
-        typer.Option(
-            metavar="ID", help="Reserve the location for this identity. Fails if the location is reserved for another."
-        ),
+        str, typer.Option(metavar="ID", help="The identity that holds the location. Default: the service's UID.")
     ] = "",
-    take_over_from: Annotated[str, typer.Option(metavar="ID", help="With --writer: the identity to replace.")] = "",
+    take_over_from: Annotated[
+        str, typer.Option(metavar="ID", help="Take the location over from this identity, after a recovery.")
+    ] = "",
     report: ReportOption = None,
     optional_ca: OptionalCaOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Back up a Store or an Outfeed to object storage, and verify the stored copy.
+
+    A location that is reserved for another installation refuses the backup.
 
     With --keep-last or --keep-for, it then deletes the older backups that neither option keeps.
     """
@@ -117,9 +121,9 @@ def upload(
     from forebay.cli.async_runner import run_call
     from forebay.cli.backup.object_storage import open_repository, upload_backup
 
-    if take_over_from and not writer:
-        raise InputError("--take-over-from requires --writer", "Specify the identity of this installation.")
-    reservation = Reservation(writer, take_over_from) if writer else None
+    if take_over_from and not exclusive:
+        raise InputError("--take-over-from reserves the location, unlike --no-exclusive", "Specify only one of them.")
+    reservation = Reservation(writer, take_over_from, exclusive)
     retention = (keep_last or 1, timedelta(seconds=keep_for or 0), keep) if keep_last or keep_for else None
     with exit_on_sigterm(), open_repository(location, optional_ca) as repository:
         run_call(upload_backup(repository, address, tls, retention, report, output, reservation))

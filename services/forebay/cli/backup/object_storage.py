@@ -6,6 +6,7 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import timedelta
+from http import HTTPStatus
 from io import BytesIO
 from pathlib import Path
 from tempfile import NamedTemporaryFile
@@ -18,6 +19,7 @@ from forebay.backup.archive import CHUNK_BYTES, BackupInfo
 from forebay.backup.errors import BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.repository import BackupRepository, Reservation
+from forebay.backup.retention import StoredBackup
 from forebay.backup.servicer import STALL_SECONDS, STALLED
 from forebay.cli.backup.progress import TransferProgress
 from forebay.cli.backup.save import save_archive, stream_backup
@@ -26,7 +28,11 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.terminal import echo
 from forebay.runtime.errors import AbortedError
+from forebay.runtime.object_storage.errors import StorageError
 from forebay.runtime.object_storage.transfer import Upload
+
+RESTART_DELAYS = (2.0, 8.0)
+"""Seconds before each further attempt at an upload. The service needs a moment to end the abandoned backup."""
 
 
 @contextmanager
@@ -64,9 +70,41 @@ async def upload_backup(
     retention: tuple[int, timedelta, str] | None,
     report: Path | None,
     output: Output,
-    reservation: Reservation | None = None,
+    reservation: Reservation,
 ) -> None:
     """Upload a service's backup to object storage, verify it, and delete the backups outside `retention`."""
+    backup = await _store_with_retries(repository, address, tls, reservation)
+    deleted = await asyncio.to_thread(repository.prune, backup, *retention) if retention else []
+    result = {"backup": backup.name, "location": repository.location, "bytes": backup.size, "deleted": len(deleted)}
+    if report:
+        await asyncio.to_thread(report.write_text, json.dumps({"figures": result}))
+    if output is Output.JSON:
+        print_json(result)
+    else:
+        echo(f"Verified {repository.location}/{backup.name}.tar ({decimal(backup.size)}); deleted {len(deleted)} older")
+
+
+async def _store_with_retries(
+    repository: BackupRepository, address: str, tls: Path | None, reservation: Reservation
+) -> StoredBackup:
+    """Store a backup, and begin again if the server has timed out waiting for a part.
+
+    obstore does not retry that answer, and cannot continue an upload after it.
+    """
+    for delay in RESTART_DELAYS:
+        try:
+            return await _store(repository, address, tls, reservation)
+        except StorageError as error:
+            if error.status != HTTPStatus.REQUEST_TIMEOUT:
+                raise
+            echo(f"Warning: the backup begins again: {error}", err=True)
+        await asyncio.sleep(delay)
+    return await _store(repository, address, tls, reservation)
+
+
+async def _store(
+    repository: BackupRepository, address: str, tls: Path | None, reservation: Reservation
+) -> StoredBackup:
     started: tuple[BackupInfo, Upload] | None = None
 
     def write(data: bytes) -> None:
@@ -80,7 +118,7 @@ async def upload_backup(
         await stream_backup("", address, tls, write)
         if started is None:
             raise BackupError(f"the service at {address} sent no archive: check the address")
-        backup = await asyncio.to_thread(repository.commit, *started)
+        return await asyncio.to_thread(repository.commit, *started)
     except BaseException as error:
         if started:
             started[1].abort()
@@ -90,14 +128,6 @@ async def upload_backup(
                 "Check the bandwidth to the server and its load, and run the backup again.",
             ) from error
         raise
-    deleted = await asyncio.to_thread(repository.prune, backup, *retention) if retention else []
-    result = {"backup": backup.name, "location": repository.location, "bytes": backup.size, "deleted": len(deleted)}
-    if report:
-        await asyncio.to_thread(report.write_text, json.dumps({"figures": result}))
-    if output is Output.JSON:
-        print_json(result)
-    else:
-        echo(f"Verified {repository.location}/{backup.name}.tar ({decimal(backup.size)}); deleted {len(deleted)} older")
 
 
 def print_backups(repository: BackupRepository, output: Output) -> None:

@@ -1,5 +1,6 @@
 """Configures obstore for a bucket."""
 
+import os
 import time
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
@@ -8,14 +9,14 @@ from typing import TYPE_CHECKING, Any, cast
 from uuid import uuid4
 
 from forebay.runtime.network.proxy import object_store_proxy_options
-from forebay.runtime.object_storage.access import S3Access
+from forebay.runtime.object_storage.access import S3Access, first_value
 from forebay.runtime.object_storage.clouds import CloudAccess, local_options
-from forebay.runtime.object_storage.errors import BUSY, converted, endpoint_remedy
+from forebay.runtime.object_storage.errors import BUSY, CHECKSUMS, converted, endpoint_remedy
 from forebay.runtime.object_storage.errors import StorageError as StorageError
 from forebay.util.bucket_uris import is_azure
 
 if TYPE_CHECKING:
-    from obstore.store import AzureStore, ClientConfig, GCSStore, RetryConfig, S3Credential, S3Store
+    from obstore.store import AzureStore, ClientConfig, GCSStore, RetryConfig, S3Config, S3Credential, S3Store
 
 type Bucket = "S3Store | AzureStore | GCSStore"
 
@@ -67,10 +68,19 @@ def open_bucket(
             region=access.region,
             conditional_put="etag",
             disable_bulk_delete=True,
+            config=cast("S3Config", checksum_options()),
             credential_provider=credentials,
             client_options=_client_options(url, request_bytes),
             retry_config=_retry_config(retries),
         )
+
+
+def checksum_options() -> dict[str, str]:
+    """Return the options with which obstore and deltalake add a checksum to each upload to S3.
+
+    A bucket with Object Lock refuses an upload without one. The variable that turns them off is that of AWS's SDKs.
+    """
+    return {} if first_value(os.environ, CHECKSUMS).lower() == "when_required" else {"checksum_algorithm": "sha256"}
 
 
 @lru_cache(maxsize=16)  # a new client would ask for a new token
@@ -112,6 +122,23 @@ def _retry_config(retries: int) -> "RetryConfig":
         # Each delay is random, up to `base` times the previous one.
         "backoff": {"init_backoff": delays[0], "max_backoff": delays[-1], "base": 5},
     }
+
+
+def put_object(store: Bucket, key: str, data: bytes, action: str) -> None:
+    """Write an object. Raises `StorageError`.
+
+    obstore does not retry if S3 has timed out waiting for the data, because that answer has the status 400.
+    """
+    for delay in (*RETRY_DELAYS, None):
+        try:
+            with converted(action):
+                store.put(key, data)
+        except StorageError as error:
+            if delay is None or error.status != HTTPStatus.REQUEST_TIMEOUT:
+                raise
+            time.sleep(delay)
+        else:
+            return
 
 
 def delete_object(store: Bucket, key: str, action: str) -> None:

@@ -9,16 +9,43 @@ from typing import NamedTuple
 from forebay.runtime.errors import ForebayError
 from forebay.util.bucket_uris import AZURE_CONTAINER, GOOGLE_BUCKET
 
+CHECKSUMS = "AWS_REQUEST_CHECKSUM_CALCULATION"
+_DENIED_CODES = ("AccessDenied", "Forbidden", "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidSecurity")
+_TOKEN_CODES = ("ExpiredToken", "InvalidToken", "TokenRefreshRequired")
+_LOCKED_CODES = (
+    *("RetentionPolicyNotMet", "ObjectUnderActiveHold", "ObjectLocked"),
+    *("BlobImmutableDueToPolicy", "BlobImmutableDueToLegalHold"),
+)
 REMEDIES = {
     "NoSuchBucket": "create the bucket, or correct its name",
+    "InvalidBucketName": "correct the bucket's name",
     "ContainerNotFound": "create the container, or correct its name",
     **dict.fromkeys(
-        ("AccessDenied", "Forbidden", "InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken"),
+        _DENIED_CODES,
         "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or the role, and their permissions on the bucket",
     ),
+    **dict.fromkeys(_TOKEN_CODES, "renew AWS_SESSION_TOKEN, together with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"),
     **dict.fromkeys(("PermanentRedirect", "AuthorizationHeaderMalformed"), "set AWS_REGION to the bucket's region"),
     "RequestTimeTooSkewed": "correct this machine's clock",
+    **dict.fromkeys(
+        ("RequestTimeout", "IncompleteBody", "BadDigest"),
+        "the data did not arrive in time or intact, so check the network to the server, and try again",
+    ),
+    **dict.fromkeys(
+        ("InvalidObjectState", "BlobArchived"),
+        "the object is in an archive tier, so restore it with the provider's tools, and try again when it is readable",
+    ),
+    **dict.fromkeys(
+        _LOCKED_CODES,
+        "a retention policy or a hold protects the object, so keep it longer (keepFor for backups), or lift the hold",
+    ),
+    "KMS": "check that the bucket's KMS key exists and is enabled, and that the credentials may use it",
+    "NoSuchUpload": "the unfinished upload was removed, so let the bucket keep those for longer, and try again",
+    "QuotaExceeded": "free space in the bucket, or raise its quota",
+    "NotImplemented": f"the server lacks a feature, so upgrade it, or for checksums set {CHECKSUMS}=when_required",
 }
+"""The advice for each error code of the storage. `KMS` stands for all codes that begin with `KMS.`."""
+UNKNOWN_CODE_REMEDY = "the storage has refused the request, so look up this code in its documentation"
 DEFAULT_REMEDY = "check AWS_ENDPOINT_URL and that the server is running"
 BUSY = (HTTPStatus.TOO_MANY_REQUESTS, HTTPStatus.SERVICE_UNAVAILABLE)
 """The statuses with which the clouds throttle a client."""
@@ -36,6 +63,10 @@ The alternative `(code: ` is for failed deletions on Azure, which are sent in ba
 """
 _NO_TOKEN = re.compile("token request|token response|federated token file|pem file|RSA key", re.IGNORECASE)
 _DENIED = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
+_STATUS_BY_CODE = {
+    "BlobAlreadyExists": HTTPStatus.PRECONDITION_FAILED,  # Azure sends 409, which on S3 means "try again".
+    "RequestTimeout": HTTPStatus.REQUEST_TIMEOUT,  # S3 sends 400, although the request can be repeated.
+}
 
 
 class _Cloud(NamedTuple):
@@ -67,7 +98,8 @@ class StorageError(ForebayError, OSError):
     status = 0
     """The HTTP status of the storage server's error response, or 0 if the failure has no such status.
 
-    Azure's `BlobAlreadyExists` is reported as 412, the status that S3 uses for a failed conditional write.
+    Azure's `BlobAlreadyExists` is reported as 412, the status that S3 uses for a failed conditional write, and S3's
+    `RequestTimeout` as 408.
     """
 
 
@@ -124,22 +156,26 @@ def _describe(text: str, action: str) -> OSError:
         cause = "".join(found.groups("")) if (found := _CAUSE.search(text)) else re.split("[\n<]", text)[0][:300]
         return StorageError(f"cannot {action}: {remedy} ({_without_signature(cause)})")
     status = int(answer[1])
-    named = re.search(r"<Code>(\w{1,100})</Code>|\b(AADSTS\d+)", text)
+    named = re.search(r"<Code>([\w.]{1,100})</Code>|\b(AADSTS\d+)", text)
     code = "".join(named.groups("")) if named else "Forbidden" if status == HTTPStatus.FORBIDDEN else ""
-    if token_remedy:
-        remedy = token_remedy
-    elif status == HTTPStatus.NOT_FOUND and code in ("", "NoSuchKey", "BlobNotFound"):
+    if not token_remedy and status == HTTPStatus.NOT_FOUND and code in ("", "NoSuchKey", "BlobNotFound"):
         return FileNotFoundError(f"cannot {action}: no such object")
-    elif cloud and status in _DENIED:
-        remedy = cloud.denied
-    elif status in BUSY:
-        remedy = "the server is overloaded or unavailable, so try again later"
-    else:
-        remedy = REMEDIES.get(code, endpoint_remedy(action))
+    remedy = token_remedy or _remedy(status, code, cloud)
     error = StorageError(f"cannot {action}: {remedy} ({f'HTTP {status} {code}'.strip()})")
-    # Azure reports a lost race with 409, which on S3 means "try again".
-    error.status = HTTPStatus.PRECONDITION_FAILED if code == "BlobAlreadyExists" else status
+    error.status = _STATUS_BY_CODE.get(code, status)
     return error
+
+
+def _remedy(status: int, code: str, cloud: _Cloud | None) -> str:
+    """Return the advice for an error response. Only a response without an error code casts doubt on the endpoint."""
+    known = REMEDIES.get(code.partition(".")[0])
+    if cloud and status in _DENIED and (not known or code in (*_DENIED_CODES, *_TOKEN_CODES)):
+        return cloud.denied
+    if status in BUSY or (code and not known and status >= HTTPStatus.INTERNAL_SERVER_ERROR):
+        return "the server is overloaded or unavailable, so try again later"
+    if code:
+        return known or UNKNOWN_CODE_REMEDY
+    return cloud.unreachable if cloud else DEFAULT_REMEDY
 
 
 def _cloud(action: str) -> _Cloud | None:
