@@ -19,6 +19,7 @@ from hypothesis.internal.conjecture import providers
 from support.common.environment import EXPLORE, SEED, examples
 from support.common.loops import wait_for_closing_connections
 from support.common.processes import PRELOADED
+from support.suite import safe_environment
 
 pytest_plugins = [
     f"support.suite.{name}"
@@ -57,6 +58,7 @@ def pytest_configure(config: pytest.Config) -> None:
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, lambda *_: None)
     wait_for_closing_connections()
+    safe_environment.install()
     PRELOADED.append("support.suite.warm_up")
     # The default formatter highlights source and local variables, which blocks the event loop for up to seconds.
     structlog.dev.ConsoleRenderer.get_active().exception_formatter = structlog.dev.plain_traceback

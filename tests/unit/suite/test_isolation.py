@@ -1,8 +1,10 @@
 """The tests reach only loopback, unless they say that they need more. These tests send no packets."""
 
+import ctypes
 import os
 import subprocess
 import sys
+from itertools import count, takewhile
 
 import pytest
 
@@ -75,3 +77,14 @@ def test_directory_that_needs_the_network_keeps_it_and_says_so(run):
     output = run("tests/package", PRINTS_ITS_NETWORK)
     assert "network: not isolated (tests/package needs a package index)" in output
     assert "routes: ['default']" in output
+
+
+def test_changing_a_variable_leaves_the_array_that_a_native_thread_may_be_reading(monkeypatch):
+    libc = ctypes.CDLL(None)
+    libc.getenv.restype = ctypes.c_char_p
+    monkeypatch.setenv("FOREBAY_EXAMPLE", "value")
+    array = ctypes.cast(ctypes.c_void_p.in_dll(libc, "environ").value, ctypes.POINTER(ctypes.c_char_p))
+    assert libc.getenv(b"FOREBAY_EXAMPLE") == b"value"
+    monkeypatch.delenv("FOREBAY_EXAMPLE")
+    assert libc.getenv(b"FOREBAY_EXAMPLE") is None
+    assert b"FOREBAY_EXAMPLE=value" in takewhile(bool, (array[index] for index in count()))
