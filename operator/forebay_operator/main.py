@@ -65,8 +65,8 @@ def run(
         typer.echo(f"Error: {error.name} is not installed. {install_hint('operator')}", err=True)
         sys.exit(1)
     try:
-        work = operate(read_settings(settings), own_namespace(), parse_address(http))
         configure_logs("info", "json")
+        work = operate(read_settings(settings), own_namespace(), parse_address(http))
         quieten_kopf()
         uvloop.run(work)
     except (OperatorError, ForebayError) as error:

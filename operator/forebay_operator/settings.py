@@ -116,6 +116,8 @@ class Settings(Model):
 
     Without this setting, pods run as user and group 10001.
     """
+    log_level: Literal["debug", "info", "warning", "error"] | None = None
+    """The log level of the services, backups and purges, unless their `spec.pod.env` sets one."""
     service: PodSettings = PodSettings()
     valkey: PodSettings = PodSettings()
     spark: SparkSettings = SparkSettings()

@@ -124,6 +124,9 @@ clusterWide: {{ .Values.clusterWide }}
 allNamespaces: true
 {{- end }}
 leaderElection: {{ .Values.leaderElection.enabled }}
+{{- with .Values.logLevel }}
+logLevel: {{ . }}
+{{- end }}
 image:
   name: {{ include "forebay.image" . | quote }}
   pullPolicy: {{ .Values.image.pullPolicy }}

@@ -62,6 +62,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: status.podIP
+            {{- with .Values.logLevel }}
+            - name: FOREBAY_LOG_LEVEL
+              value: {{ . }}
+            {{- end }}
           ports:
             - name: health
               containerPort: 8080

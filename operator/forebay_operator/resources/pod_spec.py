@@ -10,6 +10,7 @@ from forebay.api.pods.builder import SPREAD, PodBase, counting
 from forebay.api.pods.defaults import ANNOTATION
 from forebay.api.v1alpha1 import Resource
 from forebay.api.v1alpha1.workload import PodOptions
+from forebay.runtime.monitoring.logs import LEVEL_VARIABLE
 from forebay_operator.body import Body
 from forebay_operator.resources.labels import labels, role_selector, selector
 from forebay_operator.settings import Placement, PodSettings, Settings, SparkSettings
@@ -38,6 +39,7 @@ def pod_base(owner: Resource, role: str, settings: Settings, defaults: Placement
         pull_policy=image.pull_policy if image else "",
         pull_secrets=image.pull_secrets if image else (),
         annotations={f"forebay.dev/{name}": digest for name, digest in digests.items()},
+        variables={LEVEL_VARIABLE: settings.log_level} if settings.log_level and defaults is settings.service else {},
     )
 
 

@@ -25,7 +25,6 @@ from forebay.conduit.spilling.owners import parse_owner
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.runtime.base_service import NOT_CONFIGURED
-from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.ending import hand_over
 from forebay.runtime.errors import FieldViolation
 from forebay.spill import Spill, SpillError
@@ -46,7 +45,6 @@ if TYPE_CHECKING:
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
     from forebay.runtime.service import Degradation
-    from forebay.runtime.tasks import Supervisor
 
 RECOVERY_TIMEOUT = 3.0
 """Seconds that a starting node waits for Redis. After that it starts without its durable state, and loads it later."""
@@ -83,11 +81,6 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         """Register ConduitService with the gRPC server."""
         add_ConduitServiceServicer_to_server(self._servicer, server)
         return [SERVICE]
-
-    async def start(self, tasks: Supervisor) -> None:
-        """Lock the data directory. Raises `SettingsError` if another process is using it."""
-        await super().start(tasks)
-        tasks.spawn("peer log", partial(log_degradations, self._unreachable_peers))
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         environment = self._environment

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING
 
 from forebay.api.access.methods import LINK
@@ -19,7 +18,6 @@ from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.socket_listeners import SocketListeners
 from forebay.router.specs import domain_rules, retry_settings, router_settings
 from forebay.runtime.base_service import NOT_CONFIGURED
-from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.errors import CertificateError, FieldViolation
 from forebay.runtime.network.address import Address, with_alias
 from forebay.runtime.service import Degradation
@@ -39,7 +37,6 @@ if TYPE_CHECKING:
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
     from forebay.runtime.grpc.socket_context import GrpcServerInfo
-    from forebay.runtime.tasks import Supervisor
 
 GROUP_LOSS_SECONDS = 300.0
 """Time for which the router stays degraded after a group message was lost."""
@@ -87,14 +84,6 @@ class RouterService(SpillingService[Router, Selection]):
         self._servicer.sockets = SocketListeners(server, self._servicer.attach_socket)
         self._servicer.grace = server.grace
         self._servicer.denied_parts = server.guard.authorizer.denied_parts
-
-    async def start(self, tasks: Supervisor) -> None:
-        """Lock the data directory. Raises `SettingsError` if another process is using it."""
-        await super().start(tasks)
-        tasks.spawn("link log", partial(log_degradations, self._failed_links))
-
-    def _failed_links(self) -> list[Degradation]:
-        return [_link_degradation(name, problem) for name, problem in self.node.problems()] if self.node else []
 
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> Selection:
         environment = self._environment

@@ -41,6 +41,7 @@ from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring.server import MonitoringServer
 from forebay.runtime.monitoring.tracing import make_tracing
 from forebay.runtime.network.address import parse_address
+from forebay.runtime.problem_log import log_problems
 from forebay.runtime.python_gc import collect_regularly, freeze_after_startup
 from forebay.runtime.security.access import HEALTH, Authorizer
 from forebay.runtime.security.certificates import CertificateDirectory
@@ -167,6 +168,7 @@ class Host:
             self._started = True
             self.tasks.spawn("certificate monitor", self._monitor.watch_certificates)
             self.tasks.spawn("refused connections", partial(self._monitor.close_refused, self.grpc_port))
+            self.tasks.spawn("problem log", partial(log_problems, self.state))
             if self.owns_process:
                 self.tasks.spawn("memory monitor", partial(self._monitor.watch_memory, self.grpc_port))
             await self.service.start(self.tasks)

@@ -1,16 +1,13 @@
 """The base class for services that can store backlogs in Redis. It reports the status of that Redis."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from functools import partial
 from typing import Any, ClassVar
 
 from prometheus_client.metrics_core import Metric
 
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router
 from forebay.runtime.base_service import BaseSelection, BaseService
-from forebay.runtime.degradation_log import log_degradations
 from forebay.runtime.service import Degradation, SpillBacklog
-from forebay.runtime.tasks import Supervisor
 from forebay.spill.binding import SpillBinding
 from forebay.spill.service_metrics import spill_metrics
 from forebay.util.spill_usage import FILLING_REASON, UNAVAILABLE_REASON, SpillUsage
@@ -26,15 +23,6 @@ class SpillingService[R: Announcer | ConduitNode | Outfeed | Router, S: BaseSele
     rebuilds_backlogs: ClassVar[bool] = False
     """Whether the service can rebuild data that Redis has lost, so that a loss is only a warning."""
     _spill: SpillBinding
-
-    async def start(self, tasks: Supervisor) -> None:
-        """Lock the data directory, and start the tasks that log Redis outages and warnings.
-
-        Raises `SettingsError` if another process is using the directory.
-        """
-        await super().start(tasks)
-        tasks.spawn("spill outage log", partial(log_degradations, self._spill_outage))
-        tasks.spawn("spill warning log", partial(log_degradations, self._spill_risks, "at risk"))
 
     def spill_backlogs(self) -> Sequence[SpillBacklog]:
         """Return the backlogs that take the most memory in Redis."""
@@ -86,11 +74,9 @@ class SpillingService[R: Announcer | ConduitNode | Outfeed | Router, S: BaseSele
     def _spill_warnings(self) -> list[Degradation]:
         filling = self._about_spill({FILLING_REASON: self._spill.filling_warning()})
         losses = self._spill_losses() if self.rebuilds_backlogs else []
-        return [*filling, *losses, *self._spill_risks()]
-
-    def _spill_risks(self) -> list[Degradation]:
         spill = self._spill.spill
-        return [*self._about_spill(spill.warnings), *self._backlog_warnings()] if spill else []
+        risks = [*self._about_spill(spill.warnings), *self._backlog_warnings()] if spill else []
+        return [*filling, *losses, *risks]
 
     def _about_spill(self, messages: Mapping[str, str]) -> list[Degradation]:
         reference = self._applied.spec.spill_ref if self._applied else None

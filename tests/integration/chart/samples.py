@@ -31,6 +31,7 @@ SAMPLES = {
     },
     "everything": {
         "commonLabels": {"team": "news"},
+        "logLevel": "debug",
         "image": {"digest": f"sha256:{'0' * 64}", "pullPolicy": "Always", "pullSecrets": ["registry"]},
         "operator": {**PODS, "podAnnotations": {"example.com/note": "yes"}},
         "service": {**PODS, "topologySpread": [SPREAD], "storageClass": "fast"},

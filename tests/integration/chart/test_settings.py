@@ -68,3 +68,11 @@ def test_service_monitors_can_be_disabled(tmp_path):
 
 def test_monitoring_labels_reach_the_operator_settings(tmp_path):
     assert settings_of("monitoring", tmp_path).monitoring.labels == {"release": "prometheus"}
+
+
+@pytest.mark.parametrize(("sample", "level"), [("defaults", None), ("everything", "debug")])
+def test_log_level_reaches_the_operator_and_its_settings(sample, level, tmp_path):
+    [deployment] = of_kind(rendered(sample), "Deployment")
+    [container] = deployment["spec"]["template"]["spec"]["containers"]
+    assert {each["name"]: each.get("value") for each in container["env"]}.get("FOREBAY_LOG_LEVEL") == level
+    assert settings_of(sample, tmp_path).log_level == level

@@ -23,7 +23,7 @@ from forebay.console.watcher import status_problems
 from forebay.outfeed.peering import peer_degradations
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.router.v1.router_pb2 import SEVERITY_ERROR
-from forebay.runtime import ClientChannel, degradation_log
+from forebay.runtime import ClientChannel, problem_log
 from forebay_operator.conditions.forwarder import forwarder_status
 from forebay_operator.conditions.peerfeed import peerfeed_status
 from forebay_operator.conditions.routerlink import routerlink_status
@@ -51,7 +51,7 @@ CHILD_STATUS = {"Peerfeed": peerfeed_status, "Forwarder": forwarder_status, "Rou
 def without_delays(factory):
     """Create a service that reports a failure at once. This runs in the service's own process."""
     peer_degradations.GRACE_SECONDS = configured_peers.GRACE_SECONDS = 0.0
-    degradation_log.CHECK_SECONDS = circuit_breaker.FIRST_SUSPENSION = 0.1
+    problem_log.CHECK_SECONDS = circuit_breaker.FIRST_SUSPENSION = 0.1
     return factory()
 
 

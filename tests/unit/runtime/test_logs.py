@@ -6,7 +6,7 @@ import pytest
 import structlog
 from structlog.contextvars import bound_contextvars
 
-from forebay.runtime import Secret, configure_logs
+from forebay.runtime import Secret, SettingsError, configure_logs
 
 
 @pytest.fixture
@@ -88,3 +88,29 @@ def test_console_log_format_is_plain_text_and_redacted(stream):
     assert "hello" in stream.getvalue()
     assert "hunter2" not in stream.getvalue()
     assert not stream.getvalue().startswith("{")
+
+
+@pytest.mark.parametrize(
+    ("value", "expected"),
+    [
+        ("", ["forebay.x warning", "forebay_operator.x warning", "library warning"]),
+        ("error", []),
+        ("DEBUG", ["forebay.x debug", "forebay_operator.x debug", "library info"]),
+    ],
+)
+def test_variable_sets_the_level_but_never_that_of_libraries_to_debug(monkeypatch, stream, value, expected):
+    monkeypatch.setenv("FOREBAY_LOG_LEVEL", value)
+    configure_logs("warning", "json", stream)
+    lowest = {}
+    for name in ("forebay.x", "forebay_operator.x", "library"):
+        for level in ("debug", "info", "warning"):
+            getattr(logging.getLogger(name), level)("something")
+    for entry in map(json.loads, stream.getvalue().splitlines()):
+        lowest.setdefault(entry["logger"], f"{entry['logger']} {entry['level']}")
+    assert list(lowest.values()) == expected
+
+
+def test_unknown_level_is_refused_with_the_choices(monkeypatch):
+    monkeypatch.setenv("FOREBAY_LOG_LEVEL", "verbose")
+    with pytest.raises(SettingsError, match="FOREBAY_LOG_LEVEL is 'verbose': use one of debug, info, warning, error"):
+        configure_logs()

@@ -43,6 +43,8 @@ class PodBase:
     annotations: Mapping[str, str] = field(default_factory=dict)
     authorities: Sequence[CaSource] = ()
     """Private certificate authorities that the pod trusts, in addition to the user's `spec.pod.caFrom`."""
+    variables: Mapping[str, str] = field(default_factory=dict)
+    """Environment variables, which the user's `spec.pod.env` can override."""
 
 
 def build_pod(
@@ -60,7 +62,7 @@ def build_pod(
     specs = [_with_temporary_directory(spec) for spec in (*before, main, *beside)]
     if authorities := [*filter(None, [options.ca_from]), *base.authorities]:
         specs = [merging_container(main, authorities), *(trusting(spec, options) for spec in specs)]
-    containers = [_container(spec, options, base.pull_policy) for spec in specs]
+    containers = [_container(spec, options, base) for spec in specs]
     main_position = len(containers) - len(beside) - 1
     volumes = {volume.name: volume for spec in reversed(specs) for volume in spec.volumes if volume.source}
     labels, annotations = _azure_identity(specs)
@@ -106,7 +108,7 @@ def _with_temporary_directory(spec: ContainerSpec) -> ContainerSpec:
     return spec if has_one else replace(spec, volumes=(*spec.volumes, TEMPORARY))
 
 
-def _container(spec: ContainerSpec, options: PodOptions, pull_policy: str) -> Body:
+def _container(spec: ContainerSpec, options: PodOptions, base: PodBase) -> Body:
     # The protocol is explicit, because server-side apply uses it as a key.
     ports = [
         {"name": name, "containerPort": port.number, "protocol": port.protocol} for name, port in spec.ports.items()
@@ -114,20 +116,20 @@ def _container(spec: ContainerSpec, options: PodOptions, pull_policy: str) -> Bo
     return non_empty(
         name=spec.name,
         image=spec.image,
-        imagePullPolicy=pull_policy,
+        imagePullPolicy=base.pull_policy,
         command=list(spec.command),
         volumeMounts=[volume.mount for volume in spec.volumes],
         securityContext=CONTAINER_SECURITY,
         ports=ports,
         resources=with_overrides(spec.resources, options.resources),
         terminationMessagePolicy="FallbackToLogsOnError" if spec.reports_errors else None,
-        **_environment(spec, options),
+        **_environment(spec, options, base),
         **spec.probes,
     )
 
 
-def _environment(spec: ContainerSpec, options: PodOptions) -> Body:
-    variables = {**spec.storage.variables, **options.variables, **spec.variables}
+def _environment(spec: ContainerSpec, options: PodOptions, base: PodBase) -> Body:
+    variables = {**base.variables, **spec.storage.variables, **options.variables, **spec.variables}
     sources = []
     if spec.storage.secret:
         # A service that has been restored must start without the Secret.

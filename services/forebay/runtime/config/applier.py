@@ -85,7 +85,11 @@ class Configuration:
         results = await self._apply(document)
         if self._service is None or changes.contains(document, self._service.resource):
             self._document = document
+        warned = {(result.identity, result.warnings) for result in self.revisions.results if result.warnings}
         self.revisions.applied(document.revision, results)
+        for result in results:
+            if result.warnings and (result.identity, result.warnings) not in warned:
+                log.warning("resource has warnings", resource=f"{result.kind} {result.name}", problems=result.warnings)
         refused = {f"{result.kind} {result.name}": result.violations for result in results if not result.applied}
         for resource, violations in refused.items():
             log.warning(

@@ -1,20 +1,25 @@
 """Configures structured logging, with secrets redacted: JSON lines, or colored text on a terminal."""
 
 import logging
+import os
 import re
 import sys
 from collections.abc import Mapping, MutableMapping
-from typing import Any, Literal, TextIO
+from typing import Any, Literal, TextIO, get_args
 
 import structlog
 from structlog.typing import Processor
 
+from forebay.runtime.errors import SettingsError
 from forebay.runtime.security.secret import MASK, Secret
 from forebay.util.library_log import ENTRY
 from forebay.util.printable import printable_text
 
 Level = Literal["debug", "info", "warning", "error"]
 Form = Literal["auto", "json", "console"]
+
+LEVEL_VARIABLE = "FOREBAY_LOG_LEVEL"
+OWN_LOGGERS = (logging.getLogger("forebay"), logging.getLogger("forebay_operator"))
 
 SECRET_KEYS = frozenset(
     {
@@ -32,11 +37,13 @@ SECRET_KEYS = frozenset(
 USER_INFO = re.compile(r"(?<=://)[^/@\s:]*:[^/@\s]*(?=@)")
 
 
-def configure_logs(level: Level = "info", form: Form = "auto", stream: TextIO | None = None) -> None:
+def configure_logs(default: Level = "info", form: Form = "auto", stream: TextIO | None = None) -> None:
     """Send all logs of the process, including those of libraries, to `stream` (default: standard error).
 
     The `auto` format is console output on a terminal and JSON otherwise. Call this once, from a program's entry point.
+    FOREBAY_LOG_LEVEL overrides the `default` level. Raises `SettingsError` if that variable names no level.
     """
+    level = _chosen_level(default)
     stream = stream or sys.stderr
     console = form == "console" or (form == "auto" and stream.isatty())
     handler = logging.StreamHandler(stream)
@@ -47,7 +54,10 @@ def configure_logs(level: Level = "info", form: Form = "auto", stream: TextIO | 
     )
     root = logging.getLogger()
     root.handlers[:] = [handler]
-    root.setLevel(level.upper())
+    # The debug entries of libraries contain whole requests, such as the Secrets that the operator reads.
+    root.setLevel(max(level, logging.INFO))
+    for logger in OWN_LOGGERS:
+        logger.setLevel(level if level < logging.INFO else logging.NOTSET)
     structlog.configure(
         processors=[
             structlog.stdlib.filter_by_level,
@@ -58,6 +68,13 @@ def configure_logs(level: Level = "info", form: Form = "auto", stream: TextIO | 
         wrapper_class=structlog.stdlib.BoundLogger,
         cache_logger_on_first_use=False,
     )
+
+
+def _chosen_level(default: Level) -> int:
+    name = os.environ.get(LEVEL_VARIABLE) or default
+    if name.lower() not in get_args(Level):
+        raise SettingsError(f"{LEVEL_VARIABLE} is {name!r}: use one of {', '.join(get_args(Level))}")
+    return logging.getLevelNamesMapping()[name.upper()]
 
 
 def shared_processors() -> list[Processor]:

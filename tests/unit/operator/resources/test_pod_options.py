@@ -32,6 +32,7 @@ ALWAYS = {"runAsNonRoot": True, "fsGroupChangePolicy": "OnRootMismatch", "seccom
 SPREAD = {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}
 PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 BUCKET = {"location": "s3://backups/shop", "objectStorage": {"secretRef": {"name": "lake"}}}
+LEVEL = "FOREBAY_LOG_LEVEL"
 PRIVATE_CA = {"caFrom": {"configMapRef": {"name": "company"}}}
 
 
@@ -245,3 +246,10 @@ def test_source_ranges_and_class_reach_every_load_balancer(name):
     balancers = [each["spec"] for each in objects if each["kind"] == "Service" and each["spec"]["type"] != "ClusterIP"]
     assert len(balancers) == 1 + len(external)
     assert all(BALANCER.items() <= spec.items() for spec in balancers)
+
+
+@pytest.mark.parametrize(("pod", "level"), [({}, "debug"), ({"env": [{"name": LEVEL, "value": "error"}]}, "error")])
+def test_log_level_of_the_chart_applies_unless_the_resource_sets_one(pod, level):
+    objects = SERVICES["shop-store"](settings(logLevel="debug"), pod=pod)
+    [container] = pod_spec(objects)["containers"]
+    assert container["env"] == [{"name": LEVEL, "value": level}]
