@@ -377,13 +377,13 @@ class ConduitServicer(GeneratedServicer):
 
     async def GetSubscription(self, request: pb.GetSubscriptionRequest, context: Context) -> pb.GetSubscriptionResponse:
         """Return a durable subscription."""
-        return SubscriptionHandler(self._node()).get(request)
+        return await SubscriptionHandler(self._node()).get(request)
 
     async def ListSubscriptions(
         self, request: pb.ListSubscriptionsRequest, context: Context
     ) -> pb.ListSubscriptionsResponse:
         """List the durable subscriptions."""
-        return SubscriptionHandler(self._node()).list()
+        return await SubscriptionHandler(self._node()).list()
 
     async def DeleteSubscription(
         self, request: pb.DeleteSubscriptionRequest, context: Context

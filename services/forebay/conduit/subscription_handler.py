@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
-from contextlib import contextmanager
+import time
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from forebay.conduit.durable.formats import Overflow, SubscriptionState
@@ -11,9 +13,10 @@ from forebay.conduit.errors import translate_errors
 from forebay.conduit.streams.consume_stream import MAX_PREFETCH, ConsumeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import FailedPreconditionError, NotFoundError, invalid_field
+from forebay.spill import SpillError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from forebay.conduit.durable.subscription import DurableSubscription
     from forebay.conduit.node import ServiceNode
@@ -22,6 +25,8 @@ NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")
 LIMITS = {"max_samples": 10_000_000, "max_bytes": 1 << 40, "max_stored_bytes": 1 << 40}
 DEFAULT_STORED_BYTES = 64 << 20
 """It exceeds the 50 MB at which the manual's Compaction starts a run."""
+AGE_SECONDS = 1.0
+"""Seconds for which a request for a status waits for Redis, to learn the age of the oldest samples."""
 OVERFLOWS = {pb.OVERFLOW_BLOCK: Overflow.BLOCK, pb.OVERFLOW_DROP_OLDEST: Overflow.DROP_OLDEST}
 OVERFLOW_VALUES = {policy: value for value, policy in OVERFLOWS.items()}
 
@@ -51,14 +56,15 @@ class SubscriptionHandler:
         await subscription.save()
         return pb.CreateSubscriptionResponse(subscription=_status(request.name, subscription))
 
-    def get(self, request: pb.GetSubscriptionRequest) -> pb.GetSubscriptionResponse:
+    async def get(self, request: pb.GetSubscriptionRequest) -> pb.GetSubscriptionResponse:
         """Return one subscription."""
-        return pb.GetSubscriptionResponse(subscription=_status(request.name, self._find(request.name)))
+        [status] = await _statuses([(request.name, self._find(request.name))])
+        return pb.GetSubscriptionResponse(subscription=status)
 
-    def list(self) -> pb.ListSubscriptionsResponse:
+    async def list(self) -> pb.ListSubscriptionsResponse:
         """Return all subscriptions."""
         self._durable.check_recovered()
-        statuses = [_status(name, subscription) for name, subscription in self._durable]
+        statuses = await _statuses([*self._durable])
         return pb.ListSubscriptionsResponse(subscriptions=statuses, replicas=self._replicas)
 
     async def delete(self, request: pb.DeleteSubscriptionRequest) -> pb.DeleteSubscriptionResponse:
@@ -124,6 +130,21 @@ def _configure(state: SubscriptionState, request: pb.CreateSubscriptionRequest) 
         if (value := getattr(request, field)) or field in request.remove_limits:
             setattr(state, field, value)
     state.overflow = OVERFLOWS.get(request.overflow, state.overflow)
+
+
+async def _statuses(subscriptions: Sequence[tuple[str, DurableSubscription]]) -> list[pb.SubscriptionStatus]:
+    statuses = [_status(name, subscription) for name, subscription in subscriptions]
+
+    async def add_age(status: pb.SubscriptionStatus, subscription: DurableSubscription) -> None:
+        with suppress(SpillError):
+            if taken_at := await subscription.log.oldest_time():
+                status.oldest_age.FromMicroseconds(max(0, time.time_ns() // 1000 - taken_at))
+
+    pairs = zip(statuses, subscriptions, strict=True)
+    with suppress(TimeoutError):
+        async with asyncio.timeout(AGE_SECONDS):
+            await asyncio.gather(*(add_age(status, each) for status, (_, each) in pairs if status.samples))
+    return statuses
 
 
 def _status(name: str, subscription: DurableSubscription) -> pb.SubscriptionStatus:

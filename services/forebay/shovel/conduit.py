@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
+from datetime import UTC, datetime
 
 from forebay.api.v1alpha1.shovel import ConduitDestination, ConduitSource
 from forebay.client.conduitservice import ConduitClient, Consumer, Publisher
@@ -17,7 +18,7 @@ PREFETCH = 4 * BATCH_MESSAGES
 It is large enough for further batches to arrive while one batch is being delivered and another is being acknowledged.
 """
 BODY = Message.BODY_FIELD_NUMBER
-URI_HEADER, PEER_HEADER = "x-conduit-uri", "x-conduit-peer"
+URI_HEADER, PEER_HEADER, TIME_HEADER = "x-conduit-uri", "x-conduit-peer", "x-conduit-time"
 
 
 class SubscriptionReader(Source):
@@ -40,6 +41,8 @@ class SubscriptionReader(Source):
         for delivery in await self._consumer.read():
             stream, address = Stream(delivery.incarnation, ordered=True), delivery.uri.strip("/").replace("/", ".")
             common = Message(headers={URI_HEADER: delivery.uri, PEER_HEADER: delivery.peer_id.hex()})
+            if delivery.time:
+                common.headers[TIME_HEADER] = datetime.fromtimestamp(delivery.time, UTC).isoformat("T", "milliseconds")
             headers = common.SerializeToString() + FIRST_HOP
             for position, sample in enumerate(delivery.samples, delivery.position):
                 content = b"".join((field_header(BODY, len(sample)), sample, headers))

@@ -1,6 +1,8 @@
 """Conduit, router and outfeed endpoints."""
 
 import asyncio
+import time
+from datetime import datetime
 
 import pytest
 
@@ -39,6 +41,25 @@ async def test_sample_uris_are_mapped_to_store_addresses(deployment):
     assert {(each.address, each.headers["x-conduit-uri"]) for each in moved} == {
         ("plant.oven.temp", "/plant/oven/temp")
     }
+
+
+async def test_sample_shows_its_age_and_keeps_its_time_through_a_later_shovel(deployment):
+    node, target = await deployment.node(), await deployment.store("target", {"out": {"bindings": ["plant.#"]}})
+    async with node.client() as client:
+        await client.create_subscription("all", "/plant/**")
+        assert not (await client.subscription("all")).HasField("oldest_age")
+        before = time.time()
+        await publish_samples(node, BODIES[:1], batch=1)
+        after = time.time()
+
+        async def has_aged():
+            [status] = await client.subscriptions()
+            return status.oldest_age.seconds >= 2
+
+        await eventually(has_aged)
+    await deployment.shovel(FROM_SUBSCRIPTION, {"store": {"name": "target"}})
+    [moved] = await messages(target, "out", 1)
+    assert before - 1 <= datetime.fromisoformat(moved.headers["x-conduit-time"]).timestamp() <= after + 1
 
 
 async def test_manifest_raises_and_removes_the_limits_of_an_existing_subscription(deployment, target):

@@ -1,5 +1,7 @@
 """A durable subscription's log on a real Valkey, without a node."""
 
+import time
+
 from forebay.conduit.durable.formats import SubscriptionState
 from forebay.conduit.durable.subscription_log import SubscriptionLog
 from forebay.protocols.conduit.subscribers import Delivery
@@ -39,7 +41,8 @@ class Stored:
 
     async def write(self, samples, batch=1):
         starts = range(0, len(samples), batch)
-        self.log.add(Delivery(bytes(16), 1, "/plant/press", samples[at : at + batch]) for at in starts)
+        deliveries = [Delivery(bytes(16), 1, "/plant/press", samples[at : at + batch]) for at in starts]
+        self.log.add(deliveries, time.time_ns() // 1000)
         await self.log.write()
 
     async def read(self, count=500):

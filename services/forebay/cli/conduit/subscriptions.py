@@ -1,8 +1,9 @@
 """Implements the `forebay conduit subscriptions` commands, which manage durable subscriptions."""
 
+from datetime import timedelta
 from pathlib import Path
 
-from forebay.api.quantities import parse_size
+from forebay.api.quantities import format_duration, parse_size
 from forebay.cli.conduit.choices import OverflowChoice
 from forebay.cli.conduit.connection import durable_client
 from forebay.cli.errors import InputError
@@ -14,7 +15,7 @@ from forebay.util.plurals import Count
 
 OVERFLOWS = {OverflowChoice.BLOCK: pb.OVERFLOW_BLOCK, OverflowChoice.DROP_OLDEST: pb.OVERFLOW_DROP_OLDEST}
 MAX_BYTES = 1 << 40
-COLUMNS = ("name", "uri", ">samples", ">bytes", ">dropped", "consumer", "problem")
+COLUMNS = ("name", "uri", ">samples", ">bytes", ">oldest", ">dropped", "consumer", "problem")
 
 
 async def create_subscription(
@@ -64,6 +65,7 @@ async def list_subscriptions(address: str, tls: Path | None, output: Output) -> 
             status.uri,
             status.samples,
             status.payload_bytes,
+            _oldest_age(status),
             status.dropped,
             _consumer(status),
             status.problem,
@@ -102,6 +104,7 @@ def _print(status: pb.SubscriptionStatus, output: Output) -> None:
         ("samples", _usage(status.samples, status.max_samples)),
         ("bytes", _usage(status.payload_bytes, status.max_bytes)),
         ("bytes in Redis", _usage(status.stored_bytes, status.max_stored_bytes)),
+        ("age of the oldest", _oldest_age(status)),
         ("overflow", next((choice.value for choice, value in OVERFLOWS.items() if value == status.overflow), "")),
         ("acknowledged up to", str(status.acknowledged)),
         ("dropped", str(status.dropped)),
@@ -113,6 +116,10 @@ def _print(status: pb.SubscriptionStatus, output: Output) -> None:
 
 def _usage(used: int, limit: int) -> str:
     return f"{used} of {limit}" if limit else str(used)
+
+
+def _oldest_age(status: pb.SubscriptionStatus) -> str:
+    return format_duration(timedelta(seconds=status.oldest_age.seconds)) if status.HasField("oldest_age") else ""
 
 
 def _consumer(status: pb.SubscriptionStatus) -> str:

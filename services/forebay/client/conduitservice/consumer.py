@@ -52,6 +52,8 @@ class DurableDelivery(NamedTuple):
     uri: str
     """The URI under which the samples were published. Empty if no URI is defined for their resource ID."""
     samples: list[bytes]
+    time: float = 0.0
+    """When the node took the samples, as Unix time, to within a second."""
 
     @property
     def last_position(self) -> int:
@@ -255,8 +257,10 @@ class Consumer:
         for stored in response.deliveries:
             seen = max(0, self._position + 1 - stored.position)
             if samples := stored.samples[seen:]:
-                position = stored.position + seen
+                position, taken_at = stored.position + seen, stored.unix_micros / 1e6
                 self._waiting.append(
-                    DurableDelivery(self.incarnation, position, stored.peer_id, stored.rid, stored.uri, samples)
+                    DurableDelivery(
+                        self.incarnation, position, stored.peer_id, stored.rid, stored.uri, samples, taken_at
+                    )
                 )
                 self._position = self._waiting[-1].last_position

@@ -93,6 +93,9 @@ def subscription_facts(item: Item) -> dict[str, Cell]:
     return {
         "URI": Code(status.uri),
         "Blocked because": status.problem,
+        "Age of the oldest sample": Number(status.oldest_age.seconds, "seconds")
+        if status.HasField("oldest_age")
+        else "",
         "Maximum samples": status.max_samples or "",
         "Maximum size": Number(status.max_bytes, "bytes") if status.max_bytes else "",
         "Size in Redis": Number(status.stored_bytes, "bytes") if status.stored_bytes else "",

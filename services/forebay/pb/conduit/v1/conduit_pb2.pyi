@@ -443,18 +443,20 @@ class SubscribeResponse(_message.Message):
     def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., missed: _Optional[int] = ..., last: _Optional[bool] = ...) -> None: ...
 
 class Delivery(_message.Message):
-    __slots__ = ("peer_id", "rid", "uri", "samples", "position")
+    __slots__ = ("peer_id", "rid", "uri", "samples", "position", "unix_micros")
     PEER_ID_FIELD_NUMBER: _ClassVar[int]
     RID_FIELD_NUMBER: _ClassVar[int]
     URI_FIELD_NUMBER: _ClassVar[int]
     SAMPLES_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    UNIX_MICROS_FIELD_NUMBER: _ClassVar[int]
     peer_id: bytes
     rid: int
     uri: str
     samples: _containers.RepeatedScalarFieldContainer[bytes]
     position: int
-    def __init__(self, peer_id: _Optional[bytes] = ..., rid: _Optional[int] = ..., uri: _Optional[str] = ..., samples: _Optional[_Iterable[bytes]] = ..., position: _Optional[int] = ...) -> None: ...
+    unix_micros: int
+    def __init__(self, peer_id: _Optional[bytes] = ..., rid: _Optional[int] = ..., uri: _Optional[str] = ..., samples: _Optional[_Iterable[bytes]] = ..., position: _Optional[int] = ..., unix_micros: _Optional[int] = ...) -> None: ...
 
 class ReportProgressRequest(_message.Message):
     __slots__ = ("client", "subscriber")
@@ -709,7 +711,7 @@ class PeerStatus(_message.Message):
     def __init__(self, peer_id: _Optional[bytes] = ..., address: _Optional[str] = ..., lease: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., extras: _Optional[_Iterable[str]] = ..., unacknowledged: _Optional[int] = ..., round_trip: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., device: _Optional[str] = ..., authenticated: _Optional[bool] = ...) -> None: ...
 
 class SubscriptionStatus(_message.Message):
-    __slots__ = ("name", "uri", "incarnation", "max_samples", "max_bytes", "overflow", "samples", "payload_bytes", "acknowledged", "dropped", "consumed", "problem", "stored", "max_stored_bytes", "stored_bytes")
+    __slots__ = ("name", "uri", "incarnation", "max_samples", "max_bytes", "overflow", "samples", "payload_bytes", "acknowledged", "dropped", "consumed", "problem", "stored", "max_stored_bytes", "stored_bytes", "oldest_age")
     NAME_FIELD_NUMBER: _ClassVar[int]
     URI_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -725,6 +727,7 @@ class SubscriptionStatus(_message.Message):
     STORED_FIELD_NUMBER: _ClassVar[int]
     MAX_STORED_BYTES_FIELD_NUMBER: _ClassVar[int]
     STORED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_AGE_FIELD_NUMBER: _ClassVar[int]
     name: str
     uri: str
     incarnation: str
@@ -740,7 +743,8 @@ class SubscriptionStatus(_message.Message):
     stored: int
     max_stored_bytes: int
     stored_bytes: int
-    def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., incarnation: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ..., samples: _Optional[int] = ..., payload_bytes: _Optional[int] = ..., acknowledged: _Optional[int] = ..., dropped: _Optional[int] = ..., consumed: _Optional[bool] = ..., problem: _Optional[str] = ..., stored: _Optional[int] = ..., max_stored_bytes: _Optional[int] = ..., stored_bytes: _Optional[int] = ...) -> None: ...
+    oldest_age: _duration_pb2.Duration
+    def __init__(self, name: _Optional[str] = ..., uri: _Optional[str] = ..., incarnation: _Optional[str] = ..., max_samples: _Optional[int] = ..., max_bytes: _Optional[int] = ..., overflow: _Optional[_Union[Overflow, str]] = ..., samples: _Optional[int] = ..., payload_bytes: _Optional[int] = ..., acknowledged: _Optional[int] = ..., dropped: _Optional[int] = ..., consumed: _Optional[bool] = ..., problem: _Optional[str] = ..., stored: _Optional[int] = ..., max_stored_bytes: _Optional[int] = ..., stored_bytes: _Optional[int] = ..., oldest_age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class CreateSubscriptionRequest(_message.Message):
     __slots__ = ("name", "uri", "max_samples", "max_bytes", "overflow", "max_stored_bytes", "remove_limits")
