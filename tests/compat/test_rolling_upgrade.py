@@ -103,6 +103,7 @@ async def test_rolling_upgrade_loses_no_message_dead_letter_or_delayed_message(t
             page = await StoreServiceStub(channel).Browse(pb.BrowseRequest(queue="amq.delayed"), timeout=SECONDS)
         assert b"in an hour" in [each.message.body for each in page.deliveries]
         assert not await pods.primary.degradations()
+        assert not any((server.data / "retained").exists() for server in pods.pods.values())
     finally:
         if work:
             work.cancel()

@@ -12,7 +12,8 @@ from forebay.runtime.errors import FailedPreconditionError, LeaseError, Unavaila
 from forebay.store.replication import election
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.election import Decision
-from forebay.store.replication.lease import LeaseState
+from forebay.store.replication.history import Point
+from forebay.store.replication.lease import LeaseState, Position
 from forebay.store.replication.mirror.role import Mirror
 from forebay.store.replication.primary.in_sync import LEASE_SAFE_FRACTION
 
@@ -192,8 +193,9 @@ class Candidate:
                 volume.damage.add(records=1)  # so that the loss is recorded
             volume.damage_is_located = not volume.damage.pending
             # A new identity makes the other replicas set their data aside rather than overwrite it.
-            fresh = {"position": pb.ReplicaPosition(), "in_sync": pb.ReplicaSetRecord(members=[name])}
-            await volume.save(cluster=str(uuid4()), incomplete=False, damaged=False, suspect=False, **fresh)
+            volume.move_to(Position(), ())
+            alone = pb.ReplicaSetRecord(members=[name])
+            await volume.save(cluster=str(uuid4()), in_sync=alone, incomplete=False, damaged=False, suspect=False)
         elif not volume.state.cluster:
             await volume.save(cluster=str(uuid4()), in_sync=pb.ReplicaSetRecord(members=[name]))
         if not new_identity:
@@ -201,7 +203,8 @@ class Candidate:
             if decision.damaged:  # The damage stays pending until its messages are set aside.
                 await volume.save(damaged=False)
         members = (name, *(pod for pod in decision.eligible if pod != name))
-        record = LeaseState(name, epoch, volume.state.cluster, members, decision.floor, self._lease.record.mirrored)
+        floor, floor_term = Point.within(volume.state.history, decision.floor)
+        record = LeaseState(name, epoch, volume.state.cluster, members, floor, self._lease.record.mirrored, floor_term)
         if not await self._lease.write(record):
             return False
         log.info("elected primary", epoch=epoch, cluster=volume.state.cluster, members=members)

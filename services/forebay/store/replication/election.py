@@ -7,6 +7,8 @@ are:
   list of in-sync replicas is taken from the replica that has stored the most recent change.
 - The replicas have different cluster IDs, so their data has no common history. Only those with the Lease's cluster ID
   count. Without a valid Lease, no replica is elected.
+- The replicas' histories have forked; see `history`. Only those that continue the Lease's floor count. Without a valid
+  Lease, no replica is elected.
 - An in-sync replica may have lost its latest writes, because its write-ahead log ends in a torn write, or it rebooted
   with a relaxed `fsync.mode`. It is elected only if all in-sync replicas answer, and none of them is intact or catching
   up. Such a replica could still have the lost writes.
@@ -17,6 +19,7 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.store.replication.history import Point, history_of, lacks, last_confirmed
 from forebay.store.replication.lease import LeaseState, Position
 from forebay.store.replication.primary.disk_monitor import FAILING_SECONDS, FASTER
 from forebay.util.plurals import Count
@@ -51,13 +54,31 @@ def decide(lease: LeaseState, replicas: Sequence[pb.ReplicaStatus], pods: Collec
     if any(replica.primary for replica in replicas):
         return Decision()
     listed = [r for r in replicas if (r.state.cluster == lease.cluster if lease.cluster else r.has_data)]
-    if lease.members and listed and all(r.state.position.epoch <= lease.epoch for r in listed):
+    current = [replica for replica in listed if not _is_abandoned(replica, lease)]
+    if lease.members and listed and all(r.state.position.epoch <= lease.epoch for r in current):
         # A checkpoint may know of a removal that a restored Lease does not.
-        latest = _latest(listed).state
+        latest = _latest(current).state if current else pb.ReplicaState()
         known = latest.in_sync.members if Position.of(latest.position) > lease.floor else ()
         members = [name for name in lease.members if name in known or not known]
-        return _choose(listed, members or lease.members, lease.floor, replicas)._replace(by_lease=True)
+        return _choose(current, members or lease.members, lease.floor, replicas)._replace(by_lease=True)
     return _compare(replicas, {*pods, *lease.members})
+
+
+def _is_abandoned(replica: pb.ReplicaStatus, lease: LeaseState) -> bool:
+    """Return whether a replica of the Lease's cluster is from another history than the Lease."""
+    if lease.floor_term and not replica.state.history and replica.state.position.epoch > lease.epoch:
+        return True  # Its primary was of a release before the Lease's, so it has not succeeded the Lease's holder.
+    return _bypasses(replica, Point(lease.floor, lease.floor_term))
+
+
+def _bypasses(replica: pb.ReplicaStatus, floor: Point) -> bool:
+    """Return whether a replica's position is above the floor, but in a history that does not include the floor."""
+    return _position(replica) >= floor.position and lacks(history_of(replica.state), floor)
+
+
+def _has_forked(replica: pb.ReplicaStatus, other: pb.ReplicaStatus) -> bool:
+    """Return whether `replica` has confirmed changes that are not in the history of `other`."""
+    return lacks(history_of(other.state), last_confirmed(replica.name, replica.state))
 
 
 def _compare(replicas: Sequence[pb.ReplicaStatus], pods: set[str]) -> Decision:
@@ -78,7 +99,11 @@ def _compare(replicas: Sequence[pb.ReplicaStatus], pods: set[str]) -> Decision:
     if len({replica.state.cluster or replica.name for replica in identified}) > 1:
         names = _names(replica.name for replica in identified)
         return Decision(problem=f"the data of {names} is not known to be of one cluster")
-    return _choose(used, record.members or [latest.name], Position.of(record.floor), replicas)
+    if forked := _names(replica.name for replica in used if _has_forked(replica, latest)):
+        return Decision(problem=f"the histories of {forked} and of {latest.name} have forked")
+    floor = Point.within(latest.state.history, Position.of(record.floor))
+    current = [replica for replica in used if not _bypasses(replica, floor)]
+    return _choose(current, record.members or [latest.name], floor.position, replicas)
 
 
 def _choose(
@@ -140,6 +165,8 @@ def risks(own: pb.ReplicaStatus, replicas: Sequence[pb.ReplicaStatus], pods: Col
         if other.name != own.name and other.has_data and (other.state.cluster or other.name) != own.state.cluster:
             content = Count(other.messages, "message that is", "messages that are")
             found.append(f"{other.name} holds {content} not known to be of this cluster.")
+        elif _has_forked(other, own) and _has_forked(own, other):
+            found.append(f"{other.name} has another history, and holds {Count(other.messages, 'message')}.")
         elif _position(other) > _position(own):
             found.append(f"{other.name} has a later position, and holds {Count(other.messages, 'message')}.")
     return found

@@ -11,6 +11,7 @@ from forebay.runtime.leases.kube_lease import MISSING, NOTE, KubeLease, Requests
 
 CLUSTER = "forebay.dev/cluster"
 FLOOR = "forebay.dev/floor"
+FLOOR_TERM = "forebay.dev/floor-term"
 MIRRORED = "forebay.dev/mirrored"
 
 
@@ -49,6 +50,8 @@ class LeaseState(NamedTuple):
     """A position in the replication stream that all in-sync replicas have stored."""
     mirrored: bool = False
     """Whether a mirror has been in sync since the Store has had two or more. `minInSyncReplicas` then defaults to 2."""
+    floor_term: str = ""
+    """The ID of the term to which `floor` belongs; empty if it is unknown."""
 
 
 class StoreLease(KubeLease):
@@ -113,6 +116,7 @@ class StoreLease(KubeLease):
         if self._body and record.epoch == self.record.epoch:
             spec["acquireTime"] = self._field("acquireTime") or spec["acquireTime"]
         ours = {NOTE: ",".join(record.members), CLUSTER: record.cluster, FLOOR: "{}.{}".format(*record.floor)}
+        ours[FLOOR_TERM] = f"{record.floor.epoch}.{record.floor_term}"
         ours[MIRRORED] = "true" if record.mirrored else "false"
         metadata = {**body["metadata"], "annotations": {**(body["metadata"].get("annotations") or {}), **ours}}
         method, path = ("PUT", self._path) if self._body else ("POST", self._collection)
@@ -135,6 +139,8 @@ class StoreLease(KubeLease):
 def _parse(body: dict[str, Any]) -> LeaseState:
     annotations = body.get("metadata", {}).get("annotations") or {}
     epoch, _, step = annotations.get(FLOOR, "").partition(".")
+    # A pod of 0.11.0 moves the floor and leaves this annotation as it is, so it repeats the epoch.
+    term_epoch, _, term_id = annotations.get(FLOOR_TERM, "").partition(".")
     return LeaseState(
         str(body.get("spec", {}).get("holderIdentity") or ""),
         transitions(body),
@@ -142,4 +148,5 @@ def _parse(body: dict[str, Any]) -> LeaseState:
         tuple(filter(None, annotations.get(NOTE, "").split(","))),
         Position(int(epoch), int(step)) if epoch.isdecimal() and step.isdecimal() else Position(),
         annotations.get(MIRRORED) == "true",
+        term_id if term_epoch == epoch else "",
     )

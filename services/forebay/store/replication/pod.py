@@ -161,7 +161,7 @@ class Pod:
         """Return the problems of replication that this pod knows of."""
         found = list(self._as_primary(self.primary) if self.primary else self._as_mirror())
         if retained := self.volume.retained():
-            problem = f"{self._cluster.name} has retained data of another cluster in {', '.join(retained)}"
+            problem = f"{self._cluster.name} has retained data that the primary may lack, in {', '.join(retained)}"
             found.append(Degradation("DivergedDataRetained", f"{problem}: recover what you need, then delete it"))
         return found
 

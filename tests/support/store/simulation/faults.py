@@ -6,6 +6,7 @@ from collections import Counter
 from contextlib import suppress
 
 from forebay.store.replication.mirror import state_file
+from forebay.store.replication.mirror.role import ABANDONED
 from forebay.store.replication.primary.disk_monitor import SLOW_SECONDS
 from support.store.simulation.network import API
 
@@ -15,6 +16,8 @@ OPTIONAL = "optional"
 
 class Schedule:
     FAULTS = 7
+    FORKS = False
+    """Whether the schedule forks the Store's history. Otherwise, no replica may be taken for an abandoned one."""
 
     def __init__(self, world):
         self.world, self.random = world, world.random
@@ -43,18 +46,24 @@ class Schedule:
         self._configure()
         await world.start()
         self._load_task = asyncio.ensure_future(self._load())
-        faults = self._faults()
-        for _ in range(self.FAULTS):
-            await self._wait()
-            fault, node = self.random.choice(faults), self._target()
-            if fault(node) is not False:
-                world.note(f"{fault.__name__} {node.name}")
-                self.counts[fault.__name__] += 1
-        await asyncio.sleep(self.random.uniform(0, 15))
+        await self._inject_faults()
         await self._heal()
         self._load_task.cancel()
         await self._check()
         return self.counts
+
+    async def _inject_faults(self):
+        await self._inject(self.FAULTS)
+        await asyncio.sleep(self.random.uniform(0, 15))
+
+    async def _inject(self, count):
+        faults = self._faults()
+        for _ in range(count):
+            await self._wait()
+            fault, node = self.random.choice(faults), self._target()
+            if fault(node) is not False:
+                self.world.note(f"{fault.__name__} {node.name}")
+                self.counts[fault.__name__] += 1
 
     async def _wait(self):
         """Wait for a random time, or until just after some pod logs an event: races cluster around those."""
@@ -263,6 +272,7 @@ class Schedule:
         assert await world.publish("both")
         await world.check_replicas()
         await world.check_messages()
+        assert self.FORKS or not any(ABANDONED in line for line in world.log), "a replica was copied needlessly"
         self.counts["confirmed"] += len(world.confirmed)
         self.counts["elections"] += world.primary.pod.primary.in_sync.term.epoch
 

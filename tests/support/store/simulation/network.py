@@ -220,6 +220,12 @@ class ApiServer:
             self.members = note.split(",")
         return ApiResponse(201 if method == "POST" else 200, _copy(self.lease))
 
+    def restore(self, lease):
+        """Replace the Lease with an earlier value of `lease`, or delete it."""
+        self.lease = None
+        if lease:
+            self.answer("POST", lease)
+
     def client(self, process):
         return _ApiClient(self, self._network, process)
 

@@ -150,6 +150,8 @@ class Node:
         """Bodies that were unconfirmed when one of its processes ended."""
         self.storing = []
         """The messages of the last step, unless it was applied completely."""
+        self.held_down = False
+        """While it is set, the pod does not start."""
         self.boot = 0
         self.stalled = False
         """While it is set, no disk operation in a thread completes."""
@@ -175,7 +177,7 @@ class Node:
         self.was_slow |= stalled or seconds > 0
 
     def start(self):
-        if self.process is None:
+        if self.process is None and not self.held_down:
             self.process = Process(self)
             self.world.processes.append(self.process)
 
@@ -190,7 +192,7 @@ class Node:
             return
         process.alive = process.listening = False
         self.interrupted |= self.world.unconfirmed()
-        self.directory = Path(shutil.copytree(self.directory, self._new_directory(), copy_function=shutil.copyfile))
+        self.directory = self.snapshot()
         if power_loss:
             self._lose_unsynced()
         if silent:
@@ -199,6 +201,15 @@ class Node:
             self.world.network.reset(process)
         self.world.loop.resume(process)
         process.cancel_tasks()
+
+    def snapshot(self):
+        """Return an atomic copy of the volume."""
+        return Path(shutil.copytree(self.directory, self._new_directory(), copy_function=shutil.copyfile))
+
+    def mount(self, snapshot):
+        """End the process, and replace the volume with a snapshot."""
+        self.wipe()
+        shutil.copytree(snapshot, self.directory, dirs_exist_ok=True)
 
     def _lose_unsynced(self):
         self.boot += 1

@@ -6,10 +6,11 @@ import traceback
 from collections import Counter
 
 from support.store.simulation.faults import Schedule
+from support.store.simulation.forks import ForkedHistory
 from support.store.simulation.variants import DamagedReplica, ManyQueues
 from support.store.simulation.world import simulate
 
-KINDS = {6: ManyQueues, 7: DamagedReplica, 8: DamagedReplica}
+KINDS = {3: ForkedHistory, 6: ManyQueues, 7: DamagedReplica, 8: DamagedReplica}
 """By the last digit of the seed. Pinned seeds depend on it."""
 
 

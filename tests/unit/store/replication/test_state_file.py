@@ -6,6 +6,7 @@ import pytest
 
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.errors import SettingsError
+from forebay.store.replication.history import ID_BYTES, MAX_TERMS
 from forebay.store.replication.mirror import state_file
 from forebay.store.replication.mirror.volume import leave_cluster
 from support.common.environment import DATA
@@ -22,11 +23,29 @@ STATE = pb.ReplicaState(
     unsynced_boot="boot",
     swap_to="discarded",
 )
+HISTORY = [pb.ReplicaTerm(epoch=1, last_step=40), pb.ReplicaTerm(epoch=3, id="9f2c41d07be3a586")]
 
 
 def test_recorded_version_1_state_file_is_readable(tmp_path):
     shutil.copy(DATA / "replica-v1.state", tmp_path / state_file.NAME)
     assert state_file.read(tmp_path) == STATE
+
+
+def test_recorded_version_2_state_file_is_readable(tmp_path):
+    shutil.copy(DATA / "replica-v2.state", tmp_path / state_file.NAME)
+    expected = pb.ReplicaState(history=HISTORY)
+    expected.MergeFrom(STATE)
+    assert state_file.read(tmp_path) == expected
+
+
+def test_state_with_the_longest_history_and_names_fits_in_a_slot(tmp_path):
+    largest = pb.ReplicaPosition(epoch=2**31, step=2**64 - 1)
+    term = pb.ReplicaTerm(epoch=largest.epoch, id="ff" * ID_BYTES, last_step=largest.step)
+    state = pb.ReplicaState.FromString(STATE.SerializeToString())
+    state.MergeFrom(pb.ReplicaState(position=largest, history=[term] * MAX_TERMS, swap_to="x" * 50))
+    state.MergeFrom(pb.ReplicaState(in_sync={"members": ["x" * 63] * 5, "floor": largest}, unsynced_boot="x" * 36))
+    state_file.write(tmp_path, state)
+    assert state_file.read(tmp_path) == state
 
 
 @pytest.mark.parametrize("offset", [20, state_file.SLOT_BYTES + 20])
@@ -47,9 +66,9 @@ def test_an_unreadable_file_marks_the_replica_as_damaged(tmp_path, content):
 
 def test_state_file_with_a_newer_version_is_rejected(tmp_path, monkeypatch):
     with monkeypatch.context() as patch:
-        patch.setattr(state_file, "VERSION", 2)
+        patch.setattr(state_file, "VERSION", 3)
         state_file.write(tmp_path, STATE)
-    with pytest.raises(SettingsError, match="has format version 2, and this release reads 1: upgrade Forebay"):
+    with pytest.raises(SettingsError, match="has format version 3, and this release reads 2: upgrade Forebay"):
         state_file.read(tmp_path)
 
 

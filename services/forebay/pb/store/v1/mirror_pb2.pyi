@@ -33,20 +33,22 @@ class FollowRequest(_message.Message):
     def __init__(self, begin: _Optional[_Union[FollowBegin, _Mapping]] = ..., contents: _Optional[_Iterable[_Union[MirrorContent, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[QueueChange, _Mapping]]] = ..., step: _Optional[int] = ..., complete: _Optional[bool] = ..., catalog: _Optional[bytes] = ..., probes: _Optional[_Iterable[_Union[MirrorProbe, _Mapping]]] = ..., required_bytes: _Optional[int] = ..., repair: _Optional[bool] = ..., checkpoint: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., inventory: _Optional[_Union[InventoryRequest, _Mapping]] = ...) -> None: ...
 
 class FollowBegin(_message.Message):
-    __slots__ = ("epoch", "primary", "relaxed", "cluster", "queues", "records_losses")
+    __slots__ = ("epoch", "primary", "relaxed", "cluster", "queues", "records_losses", "history")
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     RELAXED_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     RECORDS_LOSSES_FIELD_NUMBER: _ClassVar[int]
+    HISTORY_FIELD_NUMBER: _ClassVar[int]
     epoch: int
     primary: str
     relaxed: bool
     cluster: str
     queues: _containers.RepeatedScalarFieldContainer[str]
     records_losses: bool
-    def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., records_losses: _Optional[bool] = ...) -> None: ...
+    history: _containers.RepeatedCompositeFieldContainer[ReplicaTerm]
+    def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., records_losses: _Optional[bool] = ..., history: _Optional[_Iterable[_Union[ReplicaTerm, _Mapping]]] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
     __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves", "inventory", "applies_keys_and_windows", "pause_seconds")
@@ -142,6 +144,16 @@ class ReplicaPosition(_message.Message):
     step: int
     def __init__(self, epoch: _Optional[int] = ..., step: _Optional[int] = ...) -> None: ...
 
+class ReplicaTerm(_message.Message):
+    __slots__ = ("epoch", "id", "last_step")
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    LAST_STEP_FIELD_NUMBER: _ClassVar[int]
+    epoch: int
+    id: str
+    last_step: int
+    def __init__(self, epoch: _Optional[int] = ..., id: _Optional[str] = ..., last_step: _Optional[int] = ...) -> None: ...
+
 class ReplicaSetRecord(_message.Message):
     __slots__ = ("members", "floor")
     MEMBERS_FIELD_NUMBER: _ClassVar[int]
@@ -151,7 +163,7 @@ class ReplicaSetRecord(_message.Message):
     def __init__(self, members: _Optional[_Iterable[str]] = ..., floor: _Optional[_Union[ReplicaPosition, _Mapping]] = ...) -> None: ...
 
 class ReplicaState(_message.Message):
-    __slots__ = ("cluster", "epoch", "position", "in_sync", "incomplete", "damaged", "suspect", "unsynced_boot", "swap_to", "log_file", "log_synced_bytes")
+    __slots__ = ("cluster", "epoch", "position", "in_sync", "incomplete", "damaged", "suspect", "unsynced_boot", "swap_to", "log_file", "log_synced_bytes", "history")
     CLUSTER_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
@@ -163,6 +175,7 @@ class ReplicaState(_message.Message):
     SWAP_TO_FIELD_NUMBER: _ClassVar[int]
     LOG_FILE_FIELD_NUMBER: _ClassVar[int]
     LOG_SYNCED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    HISTORY_FIELD_NUMBER: _ClassVar[int]
     cluster: str
     epoch: int
     position: ReplicaPosition
@@ -174,7 +187,8 @@ class ReplicaState(_message.Message):
     swap_to: str
     log_file: int
     log_synced_bytes: int
-    def __init__(self, cluster: _Optional[str] = ..., epoch: _Optional[int] = ..., position: _Optional[_Union[ReplicaPosition, _Mapping]] = ..., in_sync: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., incomplete: _Optional[bool] = ..., damaged: _Optional[bool] = ..., suspect: _Optional[bool] = ..., unsynced_boot: _Optional[str] = ..., swap_to: _Optional[str] = ..., log_file: _Optional[int] = ..., log_synced_bytes: _Optional[int] = ...) -> None: ...
+    history: _containers.RepeatedCompositeFieldContainer[ReplicaTerm]
+    def __init__(self, cluster: _Optional[str] = ..., epoch: _Optional[int] = ..., position: _Optional[_Union[ReplicaPosition, _Mapping]] = ..., in_sync: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., incomplete: _Optional[bool] = ..., damaged: _Optional[bool] = ..., suspect: _Optional[bool] = ..., unsynced_boot: _Optional[str] = ..., swap_to: _Optional[str] = ..., log_file: _Optional[int] = ..., log_synced_bytes: _Optional[int] = ..., history: _Optional[_Iterable[_Union[ReplicaTerm, _Mapping]]] = ...) -> None: ...
 
 class ReplicaStatus(_message.Message):
     __slots__ = ("name", "state", "has_data", "messages", "verified", "available", "primary", "sync_seconds")

@@ -46,7 +46,8 @@ class MirrorServiceServicer:
 
     def Replicate(self, request_iterator, context):
         """Brings a mirror up to date and keeps it so. The first request has `begin` and is answered with the inventory.
-        A mirror that knows a later epoch refuses with FAILED_PRECONDITION and the reason STALE_EPOCH.
+        A mirror that knows a later epoch refuses with FAILED_PRECONDITION and the reason STALE_EPOCH, unless the Lease
+        shows that this epoch belongs to an abandoned history.
         Repeat: safe; it continues from the inventory. Deadline: the mirror falls behind, so set none.
         buf:lint:ignore RPC_REQUEST_STANDARD_NAME
         buf:lint:ignore RPC_RESPONSE_STANDARD_NAME

@@ -1,4 +1,4 @@
-"""Reads and writes `replica.state`: a replica's cluster identity, epoch and position. All functions block.
+"""Reads and writes `replica.state`: a replica's cluster identity, epoch, position and history. All functions block.
 
 The file has two slots of fixed size, each a CRC-32 in hexadecimal and a line of JSON. They are overwritten in turn,
 so that a torn write leaves one of them intact and saving works on a full disk.
@@ -17,7 +17,8 @@ from forebay.runtime.errors import SettingsError
 from forebay.util.os_features import sync_data
 
 NAME = "replica.state"
-VERSION = 1
+VERSION = 2
+"""Version 1, which is still read, has no `history`."""
 SLOT_BYTES = 4096
 CRC_DIGITS = 8
 
@@ -35,7 +36,7 @@ def read(directory: Path) -> pb.ReplicaState | None:
         crc, text = slot[:CRC_DIGITS], slot[CRC_DIGITS:]
         if text and crc == _crc(text):
             fields = json.loads(text)
-            if (version := fields.pop("version")) != VERSION:
+            if (version := fields.pop("version")) not in range(1, VERSION + 1):
                 problem = f"has format version {version!r}, and this release reads {VERSION}: upgrade Forebay"
                 raise SettingsError(f"{directory / NAME} {problem}")
             return ParseDict(fields, pb.ReplicaState())

@@ -25,6 +25,8 @@ from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.tasks import finished, in_thread
 from forebay.store.backing.queue_directory import DATA, QUEUES
+from forebay.store.replication.history import History
+from forebay.store.replication.lease import Position
 from forebay.store.replication.mirror import state_file
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary.disk_monitor import DiskMonitor
@@ -37,7 +39,7 @@ INCOMING = "incoming"
 DISCARDED = "discarded"
 """Directory that holds a replica's old data, to be deleted, after a new copy of the primary's data replaces it."""
 RETAINED = "retained"
-"""Directory that keeps a mirror's old data if that data came from a different replication cluster.
+"""Directory that keeps a mirror's old data if it came from another cluster, or from an abandoned history.
 
 The data moves here when a copy from the primary replaces it. Only an administrator deletes it.
 """
@@ -116,13 +118,19 @@ class Volume:
         The fields in memory change at once.
         """
         for name, value in changes.items():
-            if name in ("position", "in_sync"):
-                getattr(self.state, name).CopyFrom(value)
+            if name == "in_sync":
+                self.state.in_sync.CopyFrom(value)
             else:
                 setattr(self.state, name, value)
         async with self._saving:
             state = pb.ReplicaState.FromString(self.state.SerializeToString())
             await finished(in_thread(lambda: state_file.write(self.directory, state)))
+
+    def move_to(self, position: Position, history: History) -> None:
+        """Set the replica's position, together with the history that leads to it. The next `save` stores both."""
+        self.state.position.CopyFrom(position.message())
+        del self.state.history[:]
+        self.state.history.extend(history)
 
     async def close(self) -> None:
         """Write all pending changes to disk, and close the replica.
@@ -154,7 +162,7 @@ class Volume:
             raise MessageStoreError("it is damaged, and needs a new copy")
 
     def retained(self) -> list[str]:
-        """Return the paths of replaced data from another cluster, which is kept until an administrator deletes it."""
+        """Return the paths of replaced data with another history, which is kept until an administrator deletes it."""
         return sorted(map(str, (self.directory / RETAINED).glob("*")))
 
     # As the source of a primary

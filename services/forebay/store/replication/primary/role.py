@@ -15,6 +15,7 @@ from forebay.store.errors import DeposedError
 from forebay.store.replication.candidate import MEMBER_SECONDS
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.election import has_faster_successor
+from forebay.store.replication.history import begin_term
 from forebay.store.replication.lease import Position
 from forebay.store.replication.mirror.volume import Volume
 from forebay.store.replication.primary.comparison import ReplicaComparison
@@ -51,7 +52,8 @@ class Primary:
         clock: Clock,
         service: ServiceLinks,
     ) -> None:
-        self.in_sync = InSyncSet(cluster.lease, self._save, volume.damage, clock, service.on_copies)
+        history = begin_term(volume.state, cluster.lease.record.epoch)
+        self.in_sync = InSyncSet(cluster.lease, history, self._save, volume.damage, clock, service.on_copies)
         self.repairs = Repairs(set_aside)
         self.followers = Followers(
             self.in_sync, volume.replica.storage.persistent, volume.replica.queues, catalog, self.repairs
@@ -81,13 +83,17 @@ class Primary:
         When their streams end, the mirrors elect a new primary.
         """
         await self.in_sync.hand_over()
-        self._volume.state.position.CopyFrom(self.in_sync.position.message())
+        self._volume.move_to(self.in_sync.position, self.in_sync.history)
         for task in self._tasks:
             task.cancel()
 
     async def _save(self, position: Position, record: pb.ReplicaSetRecord) -> None:
+        async def save() -> None:
+            self._volume.move_to(position, self.in_sync.history)
+            await self._volume.save(in_sync=record, suspect=False)
+
         # A save delays its own cancellation, so a stalled disk would keep a replaced primary from exiting.
-        await shielded(self._volume.save(position=position.message(), in_sync=record, suspect=False))
+        await shielded(save())
 
     async def _compare_replicas(self) -> None:
         await self._service.recorder()  # The queues and the catalog are open then.
