@@ -36,6 +36,7 @@ from forebay.pb.store.v1.mirror_pb2 import GetReplicaRequest, ReplicaState, Repl
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 from forebay.runtime.data_directory import LOCK, DataDirectoryLock
 from forebay.store.backing.queue_directory import DATA, QUEUES
+from forebay.store.replication.cluster import recipient
 from forebay.store.replication.mirror import state_file
 from forebay.store.storage import INDEXES
 
@@ -83,13 +84,14 @@ async def reason_to_skip(kind: str, name: str, directory: Path, config: Path, tl
         return ""
     host, port = service_host(resource), resource.spec.listeners.grpc.port
     pods = StorePods(host.partition(".")[0], resource.metadata.namespace, port, host if tls else "", tls)
-    return await replica_to_copy(socket.gethostname(), pods.others(resource.spec.mirrors), partial(_ask, pods))
+    ask = partial(_ask, pods, resource.metadata.namespace)
+    return await replica_to_copy(socket.gethostname(), pods.others(resource.spec.mirrors), ask)
 
 
-async def _ask(pods: StorePods, name: str) -> ReplicaStatus | None:
-    channel = pods.connect(name)
+async def _ask(pods: StorePods, namespace: str, name: str) -> ReplicaStatus | None:
+    channel, request = pods.connect(name), GetReplicaRequest(recipient=recipient(namespace, name))
     try:
-        return (await MirrorServiceStub(channel.get()).GetReplica(GetReplicaRequest(), timeout=ANSWER_SECONDS)).replica
+        return (await MirrorServiceStub(channel.get()).GetReplica(request, timeout=ANSWER_SECONDS)).replica
     except AioRpcError:
         return None
     finally:

@@ -21,6 +21,11 @@ It is sent with `GetReplica`. The answer has the other pod's relay port, and the
 """
 
 
+def recipient(namespace: str, pod: str) -> str:
+    """Return the name with which a call says which pod it is for, because another pod may have got its address."""
+    return f"{namespace}/{pod}"
+
+
 @dataclass(frozen=True)
 class Cluster:
     """Gives one pod of a replicated Store its own name, the Lease, and connections to the other pods."""
@@ -37,6 +42,10 @@ class Cluster:
     certified: str
     """The name in the TLS certificate that identifies this Store's own pods; empty without TLS."""
 
+    def recipient(self, name: str) -> str:
+        """Return the `recipient` of calls to one of this Store's pods."""
+        return recipient(self.lease.namespace, name)
+
     @asynccontextmanager
     async def stub(self, name: str) -> AsyncIterator[MirrorServiceStub]:
         """Open a new connection to a pod, so that neither a stale address nor a back-off delays the call."""
@@ -50,9 +59,8 @@ class Cluster:
         """Return the status of a pod's replica, or None if it does not answer within `seconds`."""
         with suppress(AioRpcError), cancellable():
             async with self.stub(name) as stub:
-                response: pb.GetReplicaResponse = await stub.GetReplica(
-                    pb.GetReplicaRequest(fence_epoch=fence_epoch), timeout=seconds
-                )
+                request = pb.GetReplicaRequest(fence_epoch=fence_epoch, recipient=self.recipient(name))
+                response: pb.GetReplicaResponse = await stub.GetReplica(request, timeout=seconds)
                 return response.replica
         return None
 
@@ -63,7 +71,8 @@ class Cluster:
         """
         with suppress(AioRpcError), cancellable():
             async with self.stub(name) as stub:
-                call = stub.GetReplica(pb.GetReplicaRequest(), timeout=seconds, metadata=((RELAY_OFFER, b""),))
+                request = pb.GetReplicaRequest(recipient=self.recipient(name))
+                call = stub.GetReplica(request, timeout=seconds, metadata=((RELAY_OFFER, b""),))
                 await call
                 offer = (await call.trailing_metadata()).get(RELAY_OFFER)
                 return offer if isinstance(offer, bytes) else b""

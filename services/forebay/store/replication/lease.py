@@ -74,6 +74,7 @@ class StoreLease(KubeLease):
         `owner` refers to the Store, whose deletion removes the Lease.
         """
         super().__init__(api, namespace, name, clock)
+        self.namespace = namespace
         self.seconds = seconds
         self.record = LeaseState()
         """The content of the Lease as last read or written."""

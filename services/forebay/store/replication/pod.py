@@ -64,7 +64,7 @@ class Pod:
         self._candidate = Candidate(cluster, self.mirror)
         self._relaxed = False
         self._window_bytes = MAX_WINDOW_BYTES
-        self.servicer = MirrorServicer(cluster.certified, self.mirror, self._candidate, relay_offer)
+        self.servicer = MirrorServicer(cluster, self.mirror, self._candidate, relay_offer)
 
     async def configure(self, spec: StoreSpec) -> None:
         """Apply the replication settings in `spec`. Call it before the queues are given the same spec."""

@@ -29,6 +29,8 @@ class Network:
         self.nodes = {}
         self.cut = set()
         """Pairs of names, from and to."""
+        self.stale_names = {}
+        """Names that resolve to another pod, which has got the address."""
         self.latency = {}
         """Additional seconds for everything that is sent to a pod, by its name."""
         self.calls = {}
@@ -80,6 +82,7 @@ class Call:
 
     def __init__(self, network, client, target, method):
         self.client, self.server = client, None
+        target = network.stale_names.get(target, target)
         self._network, self._target, self._method = network, target, method
         self._up, self._down = Pipe(network, client.name, target), Pipe(network, target, client.name)
         self._task = None

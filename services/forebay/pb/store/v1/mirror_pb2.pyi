@@ -33,7 +33,7 @@ class FollowRequest(_message.Message):
     def __init__(self, begin: _Optional[_Union[FollowBegin, _Mapping]] = ..., contents: _Optional[_Iterable[_Union[MirrorContent, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[QueueChange, _Mapping]]] = ..., step: _Optional[int] = ..., complete: _Optional[bool] = ..., catalog: _Optional[bytes] = ..., probes: _Optional[_Iterable[_Union[MirrorProbe, _Mapping]]] = ..., required_bytes: _Optional[int] = ..., repair: _Optional[bool] = ..., checkpoint: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., inventory: _Optional[_Union[InventoryRequest, _Mapping]] = ...) -> None: ...
 
 class FollowBegin(_message.Message):
-    __slots__ = ("epoch", "primary", "relaxed", "cluster", "queues", "records_losses", "history")
+    __slots__ = ("epoch", "primary", "relaxed", "cluster", "queues", "records_losses", "history", "recipient")
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     RELAXED_FIELD_NUMBER: _ClassVar[int]
@@ -41,6 +41,7 @@ class FollowBegin(_message.Message):
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     RECORDS_LOSSES_FIELD_NUMBER: _ClassVar[int]
     HISTORY_FIELD_NUMBER: _ClassVar[int]
+    RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     epoch: int
     primary: str
     relaxed: bool
@@ -48,7 +49,8 @@ class FollowBegin(_message.Message):
     queues: _containers.RepeatedScalarFieldContainer[str]
     records_losses: bool
     history: _containers.RepeatedCompositeFieldContainer[ReplicaTerm]
-    def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., records_losses: _Optional[bool] = ..., history: _Optional[_Iterable[_Union[ReplicaTerm, _Mapping]]] = ...) -> None: ...
+    recipient: str
+    def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., records_losses: _Optional[bool] = ..., history: _Optional[_Iterable[_Union[ReplicaTerm, _Mapping]]] = ..., recipient: _Optional[str] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
     __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves", "inventory", "applies_keys_and_windows", "pause_seconds")
@@ -211,10 +213,12 @@ class ReplicaStatus(_message.Message):
     def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, _Mapping]] = ..., has_data: _Optional[bool] = ..., messages: _Optional[int] = ..., verified: _Optional[bool] = ..., available: _Optional[bool] = ..., primary: _Optional[bool] = ..., sync_seconds: _Optional[float] = ...) -> None: ...
 
 class GetReplicaRequest(_message.Message):
-    __slots__ = ("fence_epoch",)
+    __slots__ = ("fence_epoch", "recipient")
     FENCE_EPOCH_FIELD_NUMBER: _ClassVar[int]
+    RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     fence_epoch: int
-    def __init__(self, fence_epoch: _Optional[int] = ...) -> None: ...
+    recipient: str
+    def __init__(self, fence_epoch: _Optional[int] = ..., recipient: _Optional[str] = ...) -> None: ...
 
 class GetReplicaResponse(_message.Message):
     __slots__ = ("replica",)

@@ -58,7 +58,7 @@ class Primary:
         self.followers = Followers(
             self.in_sync, volume.replica.storage.persistent, volume.replica.queues, catalog, self.repairs
         )
-        self.connector = Connector(self.followers, volume, cluster.stub, clock)
+        self.connector = Connector(self.followers, volume, cluster, clock)
         self.comparison = ReplicaComparison(self.followers, volume.damage, clock, service.flush)
         self._cluster = cluster
         self._volume = volume
