@@ -108,3 +108,19 @@ async def test_a_mirror_that_its_backlog_has_filled_rejoins_after_a_purge(pods):
         await StoreServiceStub(channel).Purge(pb.PurgeRequest(queue="large"))
     await pods.wait_in_sync()
     assert len(pods.members) == 2
+
+
+@pytest.mark.long("the disk must stay full for ten seconds")
+@pytest.mark.parametrize("pods", ["memory"], indirect=True)
+async def test_a_full_primary_hands_over_to_a_mirror_with_room(pods):
+    old, primary, [mirror] = pods.holder, pods.primary, pods.mirrors()
+    await run("mount", "-o", "remount,size=256m", mirror.data)
+    async with insecure_channel(primary.address) as channel:
+        assert await publish(channel, "large", [b"before"]) == [pb.OUTCOME_CONFIRMED]
+    fill(primary.data)
+    async with insecure_channel((await pods.wait_for_failover(old)).address) as channel:
+        assert await publish(channel, "large", [b"after"]) == [pb.OUTCOME_CONFIRMED]
+        assert await take(channel, "large") == [b"before", b"after"]
+    (primary.data / "foreign").unlink()
+    await pods.wait_in_sync()
+    assert pods.primary is mirror

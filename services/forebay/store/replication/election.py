@@ -133,6 +133,9 @@ def _choose(
         by_name, key=lambda replica: (_position(replica), replica.verified, replica.available), reverse=True
     )
     # Each of them has every confirmed message, so a working disk counts for more than the position.
+    ranks_alike = all(replica.HasField("space") for replica in intact)  # A pod of 0.11.0 ignores the space.
+    if ranks_alike and any(replica.space.has_room and replica.available for replica in intact):
+        ranked.sort(key=lambda replica: not replica.space.has_room)
     too_slow = max(FAILING_SECONDS, FASTER * min(replica.sync_seconds for replica in intact))
     ranked.sort(key=lambda replica: replica.sync_seconds >= too_slow)
     return Decision(tuple(replica.name for replica in ranked), floor)
@@ -143,11 +146,29 @@ def has_faster_successor(lease: LeaseState, mirrors: Sequence[pb.ReplicaStatus],
 
     `sync_seconds` is the time that the current primary's disk takes to sync.
     """
+    return any(mirror.sync_seconds * FASTER <= sync_seconds for mirror in _successors(lease, mirrors))
+
+
+def has_roomier_successor(lease: LeaseState, mirrors: Sequence[pb.ReplicaStatus], capacity_bytes: int) -> bool:
+    """Return whether an election among these mirrors would choose one with room, and more than this capacity.
+
+    Each such handover leads to a larger volume, so the role cannot move back and forth.
+    """
+    successors = _successors(lease, mirrors)
+    roomy = [mirror for mirror in successors if mirror.space.has_room]
+    return (
+        all(mirror.HasField("space") for mirror in mirrors)
+        and any(mirror.sync_seconds < FAILING_SECONDS for mirror in roomy)
+        and all(mirror.space.capacity_bytes > capacity_bytes for mirror in roomy)
+    )
+
+
+def _successors(lease: LeaseState, mirrors: Sequence[pb.ReplicaStatus]) -> list[pb.ReplicaStatus]:
+    """Return the mirrors that could take over from the primary without a loss."""
     if not (mirrors and lease.members):
-        return False
+        return []
     decision = decide(lease, mirrors, lease.members)
-    eligible = () if decision.damaged else decision.eligible
-    return any(m.name in eligible and m.available and m.sync_seconds * FASTER <= sync_seconds for m in mirrors)
+    return [m for m in mirrors if m.name in decision.eligible and m.available and not decision.damaged]
 
 
 def risks(own: pb.ReplicaStatus, replicas: Sequence[pb.ReplicaStatus], pods: Collection[str]) -> list[str]:

@@ -193,7 +193,7 @@ class ReplicaState(_message.Message):
     def __init__(self, cluster: _Optional[str] = ..., epoch: _Optional[int] = ..., position: _Optional[_Union[ReplicaPosition, _Mapping]] = ..., in_sync: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., incomplete: _Optional[bool] = ..., damaged: _Optional[bool] = ..., suspect: _Optional[bool] = ..., unsynced_boot: _Optional[str] = ..., swap_to: _Optional[str] = ..., log_file: _Optional[int] = ..., log_synced_bytes: _Optional[int] = ..., history: _Optional[_Iterable[_Union[ReplicaTerm, _Mapping]]] = ...) -> None: ...
 
 class ReplicaStatus(_message.Message):
-    __slots__ = ("name", "state", "has_data", "messages", "verified", "available", "primary", "sync_seconds")
+    __slots__ = ("name", "state", "has_data", "messages", "verified", "available", "primary", "sync_seconds", "space")
     NAME_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
     HAS_DATA_FIELD_NUMBER: _ClassVar[int]
@@ -202,6 +202,7 @@ class ReplicaStatus(_message.Message):
     AVAILABLE_FIELD_NUMBER: _ClassVar[int]
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     SYNC_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    SPACE_FIELD_NUMBER: _ClassVar[int]
     name: str
     state: ReplicaState
     has_data: bool
@@ -210,7 +211,16 @@ class ReplicaStatus(_message.Message):
     available: bool
     primary: bool
     sync_seconds: float
-    def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, _Mapping]] = ..., has_data: _Optional[bool] = ..., messages: _Optional[int] = ..., verified: _Optional[bool] = ..., available: _Optional[bool] = ..., primary: _Optional[bool] = ..., sync_seconds: _Optional[float] = ...) -> None: ...
+    space: ReplicaSpace
+    def __init__(self, name: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, _Mapping]] = ..., has_data: _Optional[bool] = ..., messages: _Optional[int] = ..., verified: _Optional[bool] = ..., available: _Optional[bool] = ..., primary: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., space: _Optional[_Union[ReplicaSpace, _Mapping]] = ...) -> None: ...
+
+class ReplicaSpace(_message.Message):
+    __slots__ = ("has_room", "capacity_bytes")
+    HAS_ROOM_FIELD_NUMBER: _ClassVar[int]
+    CAPACITY_BYTES_FIELD_NUMBER: _ClassVar[int]
+    has_room: bool
+    capacity_bytes: int
+    def __init__(self, has_room: _Optional[bool] = ..., capacity_bytes: _Optional[int] = ...) -> None: ...
 
 class GetReplicaRequest(_message.Message):
     __slots__ = ("fence_epoch", "recipient")

@@ -43,6 +43,8 @@ RETAINED = "retained"
 
 The data moves here when a copy from the primary replaces it. Only an administrator deletes it.
 """
+ROOM_FACTOR = 2
+"""A volume has room for a primary if this multiple of `spec.storage.freeLimit` is free."""
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
@@ -165,6 +167,21 @@ class Volume:
         """Return the paths of replaced data with another history, which is kept until an administrator deletes it."""
         return sorted(map(str, (self.directory / RETAINED).glob("*")))
 
+    @property
+    def free_limit(self) -> int:
+        """The free bytes below which a primary blocks its publishers."""
+        return self._spec.storage.free_limit
+
+    def free_bytes(self) -> int:
+        """Return the free space on the volume."""
+        return self.replica.storage.disk.free_bytes()
+
+    def space(self) -> pb.ReplicaSpace:
+        """Describe the space on the volume, for choosing a primary."""
+        free = self.free_bytes()
+        capacity = free + self.replica.storage.size_bytes
+        return pb.ReplicaSpace(has_room=free >= ROOM_FACTOR * self.free_limit, capacity_bytes=capacity)
+
     # As the source of a primary
     async def size(self) -> int:
         """Return the approximate bytes that a full copy of this replica needs."""
@@ -208,7 +225,7 @@ class Volume:
         `required` is the size of the whole copy. The part that has already been received is subtracted.
         """
         present = await in_thread(lambda: _size_of(self.directory / INCOMING))
-        return max(0, required - present - self.replica.storage.disk.free_bytes())
+        return max(0, required - present - self.free_bytes())
 
     async def discard_incoming(self) -> None:
         """Delete the unfinished full copy of the primary's data that this pod was receiving, if any."""

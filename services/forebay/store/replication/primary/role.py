@@ -11,10 +11,11 @@ from forebay.lifecycle.loss_recorder import LossRecorder, to_losses
 from forebay.lifecycle.set_aside import SetAside
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.clock import Clock
+from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.errors import DeposedError
 from forebay.store.replication.candidate import MEMBER_SECONDS
 from forebay.store.replication.cluster import Cluster
-from forebay.store.replication.election import has_faster_successor
+from forebay.store.replication.election import has_faster_successor, has_roomier_successor
 from forebay.store.replication.history import begin_term
 from forebay.store.replication.lease import Position
 from forebay.store.replication.mirror.volume import Volume
@@ -27,6 +28,9 @@ from forebay.store.replication.primary.repairs import Repairs
 from forebay.util.cancellation import shielded
 
 log = structlog.stdlib.get_logger(__name__)
+
+FULL_SECONDS = 10.0
+"""Seconds for which the primary's disk must stay full before it hands over, so that it can reclaim space first."""
 
 
 class ServiceLinks(NamedTuple):
@@ -73,8 +77,8 @@ class Primary:
         Raises `DeposedError`, in an exception group, if this pod is no longer the primary.
         """
         async with asyncio.TaskGroup() as group:
-            watches = self._watch_damage, self._watch_repairs, self._watch_disk, self._compare_replicas
-            works = self.in_sync.run, self.connector.run, *watches
+            watches = self._watch_damage, self._watch_repairs, self._watch_disk, self._watch_space
+            works = self.in_sync.run, self.connector.run, *watches, self._compare_replicas
             self._tasks = [group.create_task(work()) for work in works]
 
     async def hand_over(self) -> None:
@@ -174,9 +178,28 @@ class Primary:
         return write.seconds if write and write.hangs(disk) else 0.0
 
     async def _has_faster_successor(self) -> bool:
-        lease = self._cluster.lease
-        mirrors = await asyncio.gather(
-            *(self._cluster.replica(name, MEMBER_SECONDS) for name in lease.record.members[1:])
-        )
+        mirrors = await self._ask_members()
         seconds = self._failing_seconds()
-        return seconds > 0 and has_faster_successor(lease.record, list(filter(None, mirrors)), seconds)
+        return seconds > 0 and has_faster_successor(self._cluster.lease.record, mirrors, seconds)
+
+    async def _watch_space(self) -> None:
+        """Hand over to a mirror with a larger volume if the primary's disk alarm lasts."""
+        volume, full_seconds = self._volume, 0.0
+        while not (full_seconds >= FULL_SECONDS and await self._has_roomier_successor()):
+            await self._clock.sleep(HEARTBEAT_SECONDS)
+            limit = volume.free_limit * (1 + HYSTERESIS if full_seconds else 1)
+            full_seconds = full_seconds + HEARTBEAT_SECONDS if volume.free_bytes() < limit else 0.0
+        await self.in_sync.hand_over()
+        raise DeposedError("the primary's disk is full, so a mirror with free space takes over")
+
+    async def _has_roomier_successor(self) -> bool:
+        mirrors, volume = await self._ask_members(), self._volume
+        # The margin covers files that the capacity omits, such as the write-ahead log.
+        capacity = volume.space().capacity_bytes + volume.free_limit // 2
+        return has_roomier_successor(self._cluster.lease.record, mirrors, capacity)
+
+    async def _ask_members(self) -> list[pb.ReplicaStatus]:
+        """Return the status of each in-sync mirror that answers."""
+        names = self._cluster.lease.record.members[1:]
+        statuses = await asyncio.gather(*(self._cluster.replica(name, MEMBER_SECONDS) for name in names))
+        return list(filter(None, statuses))
