@@ -73,6 +73,8 @@ def storequeue_ready(
             )
         if status.state == pb.QUEUE_STATE_RECOVERING:
             return ConditionState(FALSE, "Recovering", "the queue is loading its messages from disk")
+        if status.paused:
+            return ConditionState(TRUE, "QueuePaused", "`pause` stops its deliveries, but it accepts messages")
     return state
 
 

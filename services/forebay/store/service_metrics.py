@@ -79,6 +79,8 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     stalled = [float(bool(queue.stall)) for queue in queues]
     documentation = "1 while the queue has messages and consumers, but makes no progress, else 0."
     yield ColumnMetric(f"{PREFIX}_queue_stalled", documentation, "gauge", series, stalled)
+    paused = [float(queue.paused) for queue in queues]
+    yield ColumnMetric(f"{PREFIX}_queue_paused", "1 while the queue is paused, else 0.", "gauge", series, paused)
     counters = [queue.counters for queue in queues]
     for name, documentation in (_COUNTERS | _OTHER_COUNTERS).items():
         full = f"{PREFIX}_messages_{name}" if name in _COUNTERS else f"{PREFIX}_{name}"

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0ce59dc41315ddee51777390f49d7d4241a224bfa5bd38c3f65c5cd679723915
+    forebay.dev/checksum: sha256:5f47f017d7e8185308178dd16e1a16f6a5e54bda0b7ae2eb7bd0967622508bba
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -323,6 +323,9 @@ spec:
                     >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 2592000000
                   message: expected 1ms to 30d, as a number with a unit, e.g. 500ms, 5m or 10d
+              pause:
+                description: Whether to stop delivering messages, while still accepting them. A queue cannot override `true`.
+                type: boolean
               alternateExchange:
                 description: Exchange that receives the messages that match no binding of an exchange.
                 type: string
@@ -399,6 +402,10 @@ spec:
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
               reason: FieldValueForbidden
               fieldPath: .deduplicationWindow
+            - rule: '!(has(self.pause)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues", "QuorumQueues"]'
+              message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it
+              reason: FieldValueForbidden
+              fieldPath: .pause
             - rule: '!(has(self.deadLetterKey)) || has(self.applyTo) && self.applyTo in ["All", "Queues", "ClassicQueues",
                 "QuorumQueues"]'
               message: is only allowed when applyTo is All, Queues, ClassicQueues or QuorumQueues; remove it

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:00ad7b6d4949cc100b4f5c760b3f5365cb15f19d0f74a6602cbd51318cc1d43f
+    forebay.dev/checksum: sha256:e9c007b303215946f01f87332af1533561dae055f6649f9460fd1d0a956a1345
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -372,6 +372,10 @@ spec:
                     >= 1 && (int('0' + self.find('^[0-9]+d').replace('d', '')) * 86400000 + duration(self.find('([0-9]+[hms]+)*$')
                     + '0s').getMilliseconds()) <= 2592000000
                   message: expected 1ms to 30d, as a number with a unit, e.g. 500ms, 5m or 10d
+              pause:
+                description: Whether to stop delivering messages, while still accepting them. A policy can pause the queue
+                  too.
+                type: boolean
               implementation:
                 description: 'Storage backend of the queue: the name of an entry point in the group `forebay.backing_queues`.'
                 type: string

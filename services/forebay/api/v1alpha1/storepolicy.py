@@ -129,6 +129,8 @@ class StorePolicySpec(Model):
     """Source of each message's ordering key: `address` for its routing key, or `header:NAME` for a header."""
     deduplication_window: DeduplicationWindow | None = None
     """Time for which a queue remembers message IDs. A second message with the same ID is confirmed, but not stored."""
+    pause: Flag | None = None
+    """Whether to stop delivering messages, while still accepting them. A queue cannot override `true`."""
     alternate_exchange: ShortText | None = None
     """Exchange that receives the messages that match no binding of an exchange."""
 

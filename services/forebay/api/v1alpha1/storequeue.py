@@ -216,6 +216,8 @@ class StoreQueueSpec(Model):
 
     Default: IDs are not compared.
     """
+    pause: Flag | None = None
+    """Whether to stop delivering messages, while still accepting them. A policy can pause the queue too."""
     implementation: Implementation = "variable"
     """Storage backend of the queue: the name of an entry point in the group `forebay.backing_queues`."""
 

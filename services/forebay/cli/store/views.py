@@ -75,6 +75,8 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
     state = "stalled" if queue.stall else enum_name(_STATE, queue.state)
+    if queue.paused and queue.state == pb.QUEUE_STATE_RUNNING:
+        state = "paused"
     return (queue.name, state, *gauges, queue.message_bytes, *counts)
 
 
@@ -90,6 +92,9 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
         columns = ("consumer", "peer", ">unacked", ">prefetch", ">credit", ">priority", "active", "exclusive")
         echo()
         print_table("Consumers", columns, map(consumer_row, queue.consumers))
+        progress = ("consumer", "connection", ">acked", ">failed", ">oldest position", "message ID", ">seconds")
+        echo()
+        print_table("Their progress", progress, map(progress_row, queue.consumers))
     for consumer in queue.consumers:
         if consumer.lacks_credit:
             echo_line(f"{consumer.name or consumer.peer} waits for credit: grant more, or set start.auto_credit")
@@ -119,7 +124,7 @@ def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
     values = message_to_dict(status)
     counters: dict[str, int] = values.pop("counters")
     del values["declaration"], values["internal"], values["settings"]
-    for name in ("resource", "policy", "operator_policy", "stall", "waiting_for_key", "blocked_key_seconds"):
+    for name in ("resource", "policy", "operator_policy", "stall", "paused", "waiting_for_key", "blocked_key_seconds"):
         if not values[name]:
             del values[name]
     if not is_resource(status):
@@ -134,6 +139,13 @@ def consumer_row(consumer: pb.ConsumerStatus) -> tuple[object, ...]:
     flags = ("yes" if flag else "no" for flag in (consumer.active, consumer.exclusive))
     numbers = (consumer.unacked, consumer.prefetch, consumer.credit, consumer.priority)
     return (consumer.name, consumer.peer, *numbers, *flags)
+
+
+def progress_row(consumer: pb.ConsumerStatus) -> tuple[object, ...]:
+    """Return a table row with a consumer's counts, and its oldest unsettled delivery."""
+    oldest = consumer.oldest
+    held = (oldest.position, oldest.message_id, f"{oldest.seconds:.1f}") if consumer.unacked else ("", "", "")
+    return (consumer.name, consumer.connection, consumer.acked, consumer.failed, *held)
 
 
 def _rounded(value: Any) -> Any:

@@ -65,6 +65,8 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
     ref, state = refer(QUEUE.name, status.resource or status.name), enum_label(pb.QueueState, status.state)
     if status.stall:
         health, state = Health.WARNING, "stalled"
+    elif status.paused and status.state == pb.QUEUE_STATE_RUNNING:
+        health, state = Health.IDLE, "paused"
     return Item(ref, health, state, values, status, label=status.name)
 
 
@@ -123,10 +125,14 @@ async def consumers(call: Call) -> Table:
             consumer.peer,
             _consumer_state(consumer),
             *(consumer.unacked, consumer.prefetch, consumer.credit, consumer.priority),
+            *(consumer.acked, consumer.failed),
+            (consumer.oldest.message_id or f"position {consumer.oldest.position}") if consumer.unacked else "",
+            Number(consumer.oldest.seconds if consumer.unacked else None, "seconds"),
         ]
         for consumer in response.consumers
     ]
     headers = ["Name", "Client", "State", ">Unacked", ">Prefetch", ">Credit", ">Priority"]
+    headers += [">Acked", ">Failed", "Oldest delivery", ">Its age"]
     return Table("Consumers", headers, rows, "No consumer is connected.")
 
 

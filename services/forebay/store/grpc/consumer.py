@@ -17,6 +17,7 @@ from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.broker.queue import Queue, Run
 from forebay.store.errors import UnknownDeliveryError
+from forebay.store.listeners.traffic import Traffic
 from forebay.store.queueing.delivery.consumers import MAX_OUTSTANDING, Consumer, Settlement
 from forebay.store.queueing.delivery.ordering_keys import find_conflict
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
@@ -54,6 +55,7 @@ class StreamConsumer:
         wake: Callable[[], None],
         *,
         connection: str = "",
+        traffic: Traffic | None = None,
     ) -> None:
         """Attach a new consumer to the queue. Raises like `Queue.attach`.
 
@@ -110,6 +112,8 @@ class StreamConsumer:
         self._consumer.unreported = [] if start.quiet else None
         self._notice = "" if self._consumer.credit or start.worker.jobs else NO_CREDIT
         queue.attach(self._consumer, worker)
+        self._traffic = traffic or Traffic()
+        self._traffic.add_consumer(self._consumer.outstanding)
         self._warning: asyncio.TimerHandle | None = None
         if self._notice:
             self._warning = asyncio.get_running_loop().call_later(NO_CREDIT_SECONDS, self._warn_without_credit)
@@ -307,6 +311,7 @@ class StreamConsumer:
         self.leave()
         self._budget.release(self._consumer)
         self._consumer.disconnect()
+        self._traffic.remove_consumer(self._consumer.outstanding)
         if self._warning:
             self._warning.cancel()
 

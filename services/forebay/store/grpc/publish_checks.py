@@ -17,6 +17,7 @@ from forebay.store.amqp_codec.properties import Properties
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.session import Session
 from forebay.store.grpc.migrated_messages import prepare_migrated
+from forebay.store.listeners.traffic import Traffic
 from forebay.store.queueing.publishing.messages import Messages, PublishBatch, malformed_messages
 from forebay.store.queueing.publishing.pending_confirm import Fault
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
@@ -36,6 +37,7 @@ class CheckedBatches:
         batches: AsyncIterator[PublishBatch],
         session: Session,
         refused: Callable[[str], None] = lambda _: None,
+        traffic: Traffic | None = None,
         *,
         isolates_faults: bool | None = None,
     ) -> None:
@@ -52,6 +54,7 @@ class CheckedBatches:
         self._batches = batches
         self._session = session
         self._refused = refused
+        self._traffic = traffic or Traffic()
         self._isolates_faults = isolates_faults
         self._is_forwarding: bool | None = None
 
@@ -83,6 +86,7 @@ class CheckedBatches:
         if batch.migration is not None:
             batch = batch._replace(messages=self._migrated(batch.migration, batch.messages), migration=None)
         batch.messages.forwarding = self._is_forwarding
+        self._traffic.published += len(batch.messages)
         if origin := batch.messages.origin:
             origin.publisher = self._session.publisher_name(origin.publisher)
         return batch._replace(publisher=self._session.publisher_name(batch.publisher)) if batch.publisher else batch

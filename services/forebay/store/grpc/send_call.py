@@ -14,6 +14,7 @@ from forebay.store.broker.stream_publisher import MAX_PUBLISHER_LENGTH, MAX_SEQU
 from forebay.store.budgets.intake import Intake
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import SIZE_OF, out_of_memory, shutting_down
+from forebay.store.listeners.traffic import Traffic
 from forebay.store.queueing.publishing.messages import PublishBatch
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 
@@ -59,7 +60,11 @@ class SendCall:
         self._refusal = error
 
     async def run(
-        self, requests: AsyncIterator[PublishBatch], authorize: Callable[[], Session], refused: Callable[[str], None]
+        self,
+        requests: AsyncIterator[PublishBatch],
+        authorize: Callable[[], Session],
+        refused: Callable[[str], None],
+        traffic: Traffic | None = None,
     ) -> pb.SendResponse:
         """Read the call's request once memory allows, publish its messages, and return the outcome of each.
 
@@ -67,7 +72,7 @@ class SendCall:
         `refused` is called with the reason when an invalid message is refused.
         """
         request = await self._read(requests)
-        checks = CheckedBatches(requests, authorize(), refused, isolates_faults=True)
+        checks = CheckedBatches(requests, authorize(), refused, traffic, isolates_faults=True)
         request = await checks.check(request)
         if checks.may_have_waited:
             authorize()

@@ -34,6 +34,8 @@ from forebay.store.grpc.reply_queues import open_reply_queue
 from forebay.store.grpc.send_call import SendCall
 from forebay.store.grpc.sessions import MqttSessions
 from forebay.store.listeners.connections import Connections
+from forebay.store.listeners.grpc_connections import client_address
+from forebay.store.listeners.traffic import Traffic
 from forebay.store.queueing.publishing.messages import PublishBatch, read_batch
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.tenancy import repairs
@@ -69,12 +71,14 @@ class StoreServicer(GeneratedServicer):
         members: Callable[[], Sequence[str]],
         losses: Callable[[], Sequence[Loss]],
         comparisons: Callable[[], Sequence[pb.MirrorComparison]] = tuple,
+        traffic: Callable[[], Traffic] = Traffic,
     ) -> None:
         """Create the servicer.
 
         `broker` and `mqtt` raise `UnavailableError` unless this pod serves clients. `members` lists the in-sync
-        replicas.
+        replicas. `traffic` returns the counters of the current call's connection.
         """
+        self._traffic = traffic
         self._broker = broker
         self._mqtt = mqtt
         self._principal = principal
@@ -111,7 +115,7 @@ class StoreServicer(GeneratedServicer):
             raise shutdown_error()
         with counted_stream(self._connections, session.principal):
             stream = PublishStream(session.broker.open_publisher, self._blocked, session.broker.intake)
-            checked = CheckedBatches(requests, session, self._record_refusal)
+            checked = CheckedBatches(requests, session, self._record_refusal, self._traffic())
             batches = OwnedBatches(checked, session.broker.publisher_owners, stream.fail)
             send_heartbeats(context, stream.heartbeat)
             with _registered(self._publishing, stream), closing(batches):
@@ -132,7 +136,7 @@ class StoreServicer(GeneratedServicer):
         call = SendCall(broker.publisher, self._blocked, broker.intake, broker.publisher_owners)
         self._publishing.add(call)
         try:
-            return await call.run(requests, partial(self._session, context), self._record_refusal)
+            return await call.run(requests, partial(self._session, context), self._record_refusal, self._traffic())
         finally:
             self._publishing.discard(call)
 
@@ -152,8 +156,11 @@ class StoreServicer(GeneratedServicer):
         with counted_stream(self._connections, session.principal), closing(session):
             find_queue = session.forwarding_source if start.forwarding and start.exclusive else session.queue
             queue = await open_reply_queue(session, start) if start.reply_key else find_queue(start.queue)
-            _, address = current_client()
-            new_consumer = partial(StreamConsumer, queue, start, peer_name(context), budget, connection=address)
+            address = str(client_address(current_client()[1]))
+            peer = certificate_name(context) or address
+            new_consumer = partial(
+                StreamConsumer, queue, start, peer, budget, connection=address, traffic=self._traffic()
+            )
             stream = ConsumeStream(new_consumer)
             send_heartbeats(context, bytes)
             with _registered(self._consuming, stream):
@@ -473,11 +480,11 @@ def _check_worker(start: pb.ConsumeStart) -> None:
         raise invalid_field("start.worker.jobs", f"has {count} entries: name at most {MAX_NAMED_JOBS}")
 
 
-def peer_name(context: Context) -> str:
-    """Return the caller's display name: the name in its certificate, or else its address."""
+def certificate_name(context: Context) -> str:
+    """Return the name in the caller's certificate, or ""."""
     auth = context.auth_context()
     names = auth.get("peer_dns", ()) or auth.get("x509_common_name", ())
-    return next((name.decode(errors="replace") for name in names if name), "") or context.peer()
+    return next((name.decode(errors="replace") for name in names if name), "")
 
 
 @contextmanager

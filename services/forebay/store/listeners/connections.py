@@ -331,6 +331,10 @@ class Connection(asyncio.Protocol):
         """Return the status of the connection's AMQP channels."""
         return self.protocol.channels() if self.transport else []
 
+    def is_called(self, name: str) -> bool:
+        """Return whether `name` is this connection's ID or address."""
+        return name in (self.id, self.peer)
+
     def _common_status(self) -> pb.ConnectionStatus:
         status = pb.ConnectionStatus(id=self.id, peer=self.peer, virtual_host=self.virtual_host, tls=bool(self.tls))
         if self.user:

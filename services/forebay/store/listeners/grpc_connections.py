@@ -10,7 +10,7 @@ from urllib.parse import unquote
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import AddressError, ServiceError, UnauthenticatedError, UnavailableError
-from forebay.runtime.grpc.interceptor import Logins
+from forebay.runtime.grpc.interceptor import Logins, current_call
 from forebay.runtime.grpc.login_metadata import read_credentials, read_virtual_host
 from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.network.address import Address, parse_address
@@ -18,6 +18,7 @@ from forebay.runtime.security.access import HEALTH
 from forebay.store.access.grpc_callers import SERVICE, GrpcCallers, check_user_method, user_changed
 from forebay.store.access.user import User
 from forebay.store.listeners.connections import Connection, Connections, login_refused
+from forebay.store.listeners.traffic import Traffic
 
 Credentials = tuple[str, bytes]
 
@@ -31,13 +32,14 @@ class GrpcConnection(Connection):
     """
 
     def __init__(self, owner: Connections, call: OpenCall, forget: Callable[[], object]) -> None:
-        super().__init__(owner, "grpc", _address(call.origin))
+        super().__init__(owner, "grpc", client_address(call.origin))
         self.is_local = call.caller.loopback
         self.calls: set[OpenCall] = set()
         self._is_secure = call.caller.secure
         self._client = str(call.metadata.get("user-agent", ""))[:255]
         self._name = next(iter(call.caller.names), "")
         self._forget = forget
+        self.traffic = Traffic()
 
     def use_password(self, name: str, password: bytes) -> None:
         """Log in. Raises `UnauthenticatedError`."""
@@ -72,7 +74,12 @@ class GrpcConnection(Connection):
         status.tls = self._is_secure
         status.channels = sum(call.deadline is not None for call in self.calls)
         status.consumers = sum(call.method == f"{SERVICE}/Consume" for call in self.calls)
+        self.traffic.report(status)
         return status
+
+    def is_called(self, name: str) -> bool:
+        """Return whether `name` is this connection's ID or address, or the name in its client's certificate."""
+        return super().is_called(name) or name == self._name
 
     def end(self, error: ServiceError) -> None:
         """End the connection's gRPC streams with an error, and forget the connection.
@@ -142,6 +149,14 @@ class GrpcConnections(Logins):
             if not connection.calls:
                 self._rest(connection)
 
+    def traffic(self) -> Traffic:
+        """Return the counters of the current call's connection. Without one, nothing reads the returned counters."""
+        if not self._by_login:
+            return Traffic()
+        call = current_call()
+        connection = self._by_call.get(call) or self._by_login.get((call.origin, call.caller, None, ""))
+        return connection.traffic if connection else Traffic()
+
     def end_revoked(self) -> None:
         """End the connections that a new configuration no longer allows."""
         for connection in list(self._by_login.values()):
@@ -184,7 +199,7 @@ class GrpcConnections(Logins):
             connection.abort()
 
 
-def _address(peer: str) -> Address:
+def client_address(peer: str) -> Address:
     """Parse gRPC's name of a peer, such as `ipv4:10.0.0.1:4711`."""
     with suppress(AddressError):
         return parse_address(peer if peer.startswith("unix:") else unquote(peer).partition(":")[2])

@@ -31,6 +31,8 @@ def resolve(
                     candidates.sort(key=lambda source: source is own)
                 # A resource's DropHead never overrides a refusal: Kubernetes or an import may have written it.
                 candidates.sort(key=lambda source: _drops(source) and not (declared and not quorum and source is own))
+            elif setting.attribute == "pause":
+                candidates.sort(key=lambda source: not source.settings["pause"])
             decided[setting.attribute] = _strictest(setting, candidates) if setting.policy == "limit" else candidates[0]
         elif setting.attribute in defaults.settings:
             decided[setting.attribute] = defaults

@@ -667,7 +667,7 @@ class LiveQueue:
         reservations.unowned.release()
         core, taken = self.core, list[Run]()
         try:
-            while total(taken) < count and size_bytes > 0 and self.dispatcher.deliverable:
+            while total(taken) < count and size_bytes > 0 and self.dispatcher.deliverable and not core.spec.pause:
                 self.dispatcher.expire()
                 if core.backing.cold:
                     await core.backing.warm()

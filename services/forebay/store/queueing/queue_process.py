@@ -706,6 +706,7 @@ class QueueProcess:
             always_persistent=spec.always_persistent,
             policy=spec.policy,
             operator_policy=spec.operator_policy,
+            paused=spec.pause,
             counters=self.counters.to_proto(),
         )
         damage = QueueDamage() if self.backing is None else get_damage(self.backing)
@@ -736,7 +737,9 @@ class QueueProcess:
         if live := self.live:
             response.now_ms = live.core.now_ms
             response.insides.extend(map(queue_status.level_stats_to_proto, live.core.backing.insides()))
-            response.consumers.extend(map(queue_status.consumer_to_proto, live.dispatcher.consumers.all()))
+            for consumer in live.dispatcher.consumers.all():
+                seconds = live.dispatcher.busy_seconds(consumer)
+                response.consumers.append(queue_status.consumer_to_proto(consumer, live.core.backing, seconds))
             response.blocked_keys.extend(live.dispatcher.blocked_keys())
         return response
 

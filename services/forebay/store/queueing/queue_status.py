@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.backing.protocol import LevelStats
+from forebay.store.backing.protocol import BackingQueue, LevelStats
 from forebay.store.backing.run import Run
 from forebay.store.queueing.delivery.consumers import Consumer
 
@@ -67,9 +67,9 @@ def level_stats_to_proto(stats: LevelStats) -> pb.QueueInsides:
     )
 
 
-def consumer_to_proto(consumer: Consumer) -> pb.ConsumerStatus:
-    """Convert a consumer to the API message."""
-    return pb.ConsumerStatus(
+def consumer_to_proto(consumer: Consumer, backing: BackingQueue, busy_seconds: float) -> pb.ConsumerStatus:
+    """Convert a consumer to the API message. `busy_seconds` is the age of its oldest delivery."""
+    status = pb.ConsumerStatus(
         name=consumer.name,
         peer=consumer.peer,
         unacked=consumer.outstanding.count,
@@ -80,4 +80,13 @@ def consumer_to_proto(consumer: Consumer) -> pb.ConsumerStatus:
         priority=consumer.priority,
         no_ack=consumer.no_ack,
         lacks_credit=consumer.lacks_credit,
+        connection=consumer.connection,
+        acked=consumer.outstanding.next - 1 if consumer.no_ack else consumer.acked,
+        failed=consumer.failed,
     )
+    if consumer.outstanding.count:
+        oldest = consumer.outstanding.spans[0]._replace(count=1)
+        (message,) = backing.held([oldest])
+        status.oldest.position, status.oldest.seconds = backing.position(oldest), busy_seconds
+        status.oldest.message_id = pb.Message.FromString(message.contents[0]).message_id if message.contents else ""
+    return status

@@ -87,6 +87,8 @@ class QueueSpec:
     """
     deduplication_window_ms: int = 0
     """Milliseconds for which the queue remembers a message ID, and treats messages with that ID as duplicates."""
+    pause: bool = False
+    """Whether the queue delivers no messages."""
     always_persistent: bool = False
     """Whether the queue stores transient messages durably too."""
     persistent_by_default: bool = False

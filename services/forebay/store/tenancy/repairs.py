@@ -48,7 +48,7 @@ def close_connections(session: Session, connections: Connections, request: pb.Cl
     users = {
         conn: user
         for conn, user in owners.items()
-        if request.connection in ("", conn.id, conn.peer) and request.user in ("", user)
+        if (not request.connection or conn.is_called(request.connection)) and request.user in ("", user)
     }
     if not users:
         raise NotFoundError(f"no connection matches {request.connection or request.user!r:.260}: list the connections")

@@ -774,7 +774,7 @@ class BlockedKey(_message.Message):
     def __init__(self, key: _Optional[str] = ..., waiting: _Optional[int] = ..., seconds: _Optional[float] = ..., cause: _Optional[_Union[BlockedCause, str]] = ..., consumer: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "blocked_key_seconds", "remembered_ids", "deduplication_problem")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "blocked_key_seconds", "remembered_ids", "deduplication_problem", "paused")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -808,6 +808,7 @@ class QueueStatus(_message.Message):
     BLOCKED_KEY_SECONDS_FIELD_NUMBER: _ClassVar[int]
     REMEMBERED_IDS_FIELD_NUMBER: _ClassVar[int]
     DEDUPLICATION_PROBLEM_FIELD_NUMBER: _ClassVar[int]
+    PAUSED_FIELD_NUMBER: _ClassVar[int]
     name: str
     uid: str
     state: QueueState
@@ -841,7 +842,8 @@ class QueueStatus(_message.Message):
     blocked_key_seconds: float
     remembered_ids: int
     deduplication_problem: str
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., blocked_key_seconds: _Optional[float] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ...) -> None: ...
+    paused: bool
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., blocked_key_seconds: _Optional[float] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ..., paused: _Optional[bool] = ...) -> None: ...
 
 class EffectiveSetting(_message.Message):
     __slots__ = ("name", "value", "source")
@@ -930,7 +932,7 @@ class QueueInsides(_message.Message):
     def __init__(self, priority: _Optional[int] = ..., q1: _Optional[int] = ..., q2: _Optional[int] = ..., delta: _Optional[int] = ..., q3: _Optional[int] = ..., q4: _Optional[int] = ..., next_seq: _Optional[int] = ..., target_ram_count: _Optional[int] = ..., ram_count: _Optional[int] = ..., ram_bytes: _Optional[int] = ..., ingress_rate: _Optional[float] = ..., egress_rate: _Optional[float] = ..., ack_ingress_rate: _Optional[float] = ..., ack_egress_rate: _Optional[float] = ...) -> None: ...
 
 class ConsumerStatus(_message.Message):
-    __slots__ = ("name", "peer", "unacked", "prefetch", "credit", "active", "exclusive", "priority", "no_ack", "lacks_credit")
+    __slots__ = ("name", "peer", "unacked", "prefetch", "credit", "active", "exclusive", "priority", "no_ack", "lacks_credit", "connection", "acked", "failed", "oldest")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PEER_FIELD_NUMBER: _ClassVar[int]
     UNACKED_FIELD_NUMBER: _ClassVar[int]
@@ -941,6 +943,10 @@ class ConsumerStatus(_message.Message):
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     NO_ACK_FIELD_NUMBER: _ClassVar[int]
     LACKS_CREDIT_FIELD_NUMBER: _ClassVar[int]
+    CONNECTION_FIELD_NUMBER: _ClassVar[int]
+    ACKED_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_FIELD_NUMBER: _ClassVar[int]
     name: str
     peer: str
     unacked: int
@@ -951,7 +957,21 @@ class ConsumerStatus(_message.Message):
     priority: int
     no_ack: bool
     lacks_credit: bool
-    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., unacked: _Optional[int] = ..., prefetch: _Optional[int] = ..., credit: _Optional[int] = ..., active: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., priority: _Optional[int] = ..., no_ack: _Optional[bool] = ..., lacks_credit: _Optional[bool] = ...) -> None: ...
+    connection: str
+    acked: int
+    failed: int
+    oldest: HeldDelivery
+    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., unacked: _Optional[int] = ..., prefetch: _Optional[int] = ..., credit: _Optional[int] = ..., active: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., priority: _Optional[int] = ..., no_ack: _Optional[bool] = ..., lacks_credit: _Optional[bool] = ..., connection: _Optional[str] = ..., acked: _Optional[int] = ..., failed: _Optional[int] = ..., oldest: _Optional[_Union[HeldDelivery, _Mapping]] = ...) -> None: ...
+
+class HeldDelivery(_message.Message):
+    __slots__ = ("position", "message_id", "seconds")
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
+    SECONDS_FIELD_NUMBER: _ClassVar[int]
+    position: int
+    message_id: str
+    seconds: float
+    def __init__(self, position: _Optional[int] = ..., message_id: _Optional[str] = ..., seconds: _Optional[float] = ...) -> None: ...
 
 class GetStoreRequest(_message.Message):
     __slots__ = ()

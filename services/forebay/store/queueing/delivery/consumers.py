@@ -75,6 +75,7 @@ class Consumer:
 
     # With this many attributes, Python would give each instance a dictionary of 1.5 KB.
     __slots__ = (
+        "acked",
         "active",
         "awaits_commits",
         "backoff",
@@ -88,6 +89,7 @@ class Consumer:
         "ended_with",
         "ends_late_jobs",
         "exclusive",
+        "failed",
         "failure",
         "forwarding",
         "has_late_handlers",
@@ -230,6 +232,7 @@ class Consumer:
         self.is_bounded = False  # Whether its queue applies `share`.
         self.uncertain_below: Sequence[int] = ()
         """For each priority level, the sequence number below which delivery counts may have been lost in a crash."""
+        self.acked = self.failed = 0  # Numbers of the deliveries that it has settled.
         self.left = False
         self.failure: ServiceError | None = None
 

@@ -311,7 +311,7 @@ class DeliveryDispatcher:
 
     # Delivery
     def _is_delivering(self) -> bool:
-        return bool(self.consumers) and not self.limited and self.deliverable > 0
+        return bool(self.consumers) and not (self.limited or self._core.spec.pause) and self.deliverable > 0
 
     def attach(self, consumer: Consumer) -> None:
         """Add a consumer to the queue.
@@ -377,7 +377,7 @@ class DeliveryDispatcher:
         set, the estimate ignores the adaptive delivery limits that spread ordering keys over consumers. The queue
         suspends those limits when it would otherwise lose messages.
         """
-        if self.limited and self._is_mostly_delayed:
+        if self._core.spec.pause or (self.limited and self._is_mostly_delayed):
             return 0
         # A size limit may be exceeded by one batch of each consumer only.
         message_bytes = 1 if self._core.spec.max_bytes is None else max(1, size_bytes // max(count, 1))
@@ -440,6 +440,8 @@ class DeliveryDispatcher:
     @property
     def stall(self) -> str:
         """Why the queue makes no progress, with the remedy; empty unless it is stalled."""
+        if self._core.spec.pause:
+            return ""
         if self._timeouts >= (1 if self._has_dismissed_last else REPEATED_FAILURES) and self.deliverable:
             return STUCK
         problem = self._stall.problem and self._stall.problem_at(self._finished)
@@ -464,7 +466,7 @@ class DeliveryDispatcher:
         Call it every `stall.SAMPLE_SECONDS`. The property `stall` has the result.
         """
         core = self._core
-        if core.spec.internal or not (self.deliverable or self._oldest):
+        if core.spec.internal or core.spec.pause or not (self.deliverable or self._oldest):
             self._stall.clear()
             if self.consumers:
                 self._timeouts = 0
@@ -529,7 +531,7 @@ class DeliveryDispatcher:
         ready = len(backing) if order is None else order.deliverable
         turns = 0  # Left in this round, in which the consumers of one priority get equal parts.
         while (consumer := (keys or consumers).next()) and (ready or reservations.unowned.held or isolation.waiting):
-            may_wait = self._followers or self.limited or consumer.priority < consumers.top_priority
+            may_wait = self._followers or self.limited or core.spec.pause or consumer.priority < consumers.top_priority
             if may_wait and self._must_wait(consumer):
                 break
             is_held_up = reservations.streams and reservations.holds_up(consumer, ready, is_alone=len(consumers) == 1)
@@ -589,12 +591,12 @@ class DeliveryDispatcher:
     def _must_wait(self, consumer: Consumer) -> bool:
         """Return whether the queue must pause its deliveries instead of serving `consumer`, which is next.
 
-        It must if this pod may no longer be the primary, if a consumer with a higher priority is about to ask, or if
-        delayed messages use too much memory. The last reason does not apply to a `no_ack` consumer, or while a message
-        whose ordering key has been unblocked awaits delivery.
+        It must if its spec says so, if this pod may no longer be the primary, if a consumer with a higher priority is
+        about to ask, or if delayed messages use too much memory. The last reason does not apply to a `no_ack` consumer,
+        or while a message whose ordering key has been unblocked awaits delivery.
         """
         consumers = self.consumers
-        if not self.leads:
+        if self._core.spec.pause or not self.leads:
             return True
         if consumer.priority < consumers.top_priority and consumers.is_outranked(
             consumer, self._core.clock.monotonic()
@@ -626,7 +628,7 @@ class DeliveryDispatcher:
         consumer = self.consumers.next()
         if not (consumer and consumer.no_ack and consumer.immediate and core.deliveries.available):
             return False
-        if len(self.consumers) > 1 or (count > 1 and count > consumer.capacity):
+        if core.spec.pause or len(self.consumers) > 1 or (count > 1 and count > consumer.capacity):
             return False
         consumer.batch = arrivals.runs(_UNNUMBERED)
         core.counters.delivered += count
@@ -670,6 +672,8 @@ class DeliveryDispatcher:
             order.read_on()
 
     def _has_spare(self, *, ignores_demand: bool) -> bool:
+        if self._core.spec.pause:
+            return False
         self.reservations.unowned.release()
         ready = self.deliverable
         return ready > (0 if ignores_demand else self.demand(ready, self._core.backing.octets, bounded=True))
@@ -809,7 +813,7 @@ class DeliveryDispatcher:
         if self._keys:
             self._keys.note_settlement(consumer, numbers)
         self.consumers.refresh(consumer)
-        self._note_outcome(consumer, spans, disposition, timed_out=timed_out)
+        self._note_outcome(consumer, spans, len(numbers), disposition, timed_out=timed_out)
         if consumer.unreported is not None and disposition == pb.DISPOSITION_ACK:
             core.counters.acked += len(numbers)
             core.ack(spans)
@@ -835,12 +839,23 @@ class DeliveryDispatcher:
             if waiter:
                 core.wait_lazily(waiter)
 
+    def busy_seconds(self, consumer: Consumer) -> float:
+        """Return for how long a consumer's oldest unsettled delivery has been its oldest, or 0 if it has none."""
+        now = self._core.clock.monotonic()
+        return now - self._oldest.get(consumer, now)
+
     def _restart_timeout(self, consumer: Consumer) -> None:
         self._oldest[consumer] = self._core.clock.monotonic()
         self._oldest.move_to_end(consumer)
         consumer.was_held_up = False
 
-    def _note_outcome(self, consumer: Consumer, spans: Sequence[Span], disposition: int, *, timed_out: bool) -> None:
+    def _note_outcome(
+        self, consumer: Consumer, spans: Sequence[Span], count: int, disposition: int, *, timed_out: bool
+    ) -> None:
+        if disposition == pb.DISPOSITION_ACK:
+            consumer.acked += count
+        elif disposition != pb.DISPOSITION_RELEASE:
+            consumer.failed += count
         if timed_out and disposition == pb.DISPOSITION_REQUEUE:
             consumer.has_late_handlers = True
             self._note_timeout(consumer, spans[0])
