@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e5e05ad328776e4dbcbd7d3d6d170012143876b0d0123bafd0599be1c9d34660
+    forebay.dev/checksum: sha256:935cbac0885b6900c327c83485ec78ec266748855b012122ebaf243a97397b45
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1967,6 +1967,11 @@ spec:
                           type: integer
                           minimum: 1
                           maximum: 65535
+                        quorumUncountedNacks:
+                          description: Whether a quorum queue's delivery limit ignores AMQP's `basic.nack` and `basic.recover`,
+                            as in RabbitMQ 4.3. A requeue with `basic.reject`, and a closed channel, still count.
+                          type: boolean
+                          default: false
                         quorumPriorities:
                           description: Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4. A
                             message with a priority above 4 has high priority. Such a queue delivers two high-priority messages
@@ -2001,6 +2006,11 @@ spec:
                     type: integer
                     minimum: 1
                     maximum: 65535
+                  quorumUncountedNacks:
+                    description: Whether a quorum queue's delivery limit ignores AMQP's `basic.nack` and `basic.recover`,
+                      as in RabbitMQ 4.3. A requeue with `basic.reject`, and a closed channel, still count.
+                    type: boolean
+                    default: false
                   quorumPriorities:
                     description: Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4. A message
                       with a priority above 4 has high priority. Such a queue delivers two high-priority messages for each
@@ -2008,6 +2018,7 @@ spec:
                     type: boolean
                     default: false
                 default:
+                  quorumUncountedNacks: false
                   quorumPriorities: false
               mqtt:
                 description: Logins and limits of MQTT clients.

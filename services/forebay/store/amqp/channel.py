@@ -21,6 +21,7 @@ from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.arguments import checked
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.subscription import Subscription
+from forebay.store.queueing.delivery.consumers import RETURN
 from forebay.store.queueing.loop_pass import INPUT
 from forebay.util.reply_queues import DIRECT_REPLY_TO
 
@@ -234,16 +235,16 @@ class Channel:
         return None if self.closed or await self.consuming.get(queue, no_ack=no_ack) else (Method.BASIC_GET_EMPTY, "")
 
     def _basic_nack(self, tag: int, multiple: bool, requeue: bool) -> None:
-        disposition = pb.DISPOSITION_REQUEUE if requeue else pb.DISPOSITION_REJECT
-        self._settle(self.consuming.take(tag, multiple=multiple), disposition)
+        self._settle(self.consuming.take(tag, multiple=multiple), RETURN if requeue else pb.DISPOSITION_REJECT)
 
     def _basic_reject(self, tag: int, requeue: bool) -> None:
-        self._basic_nack(tag, False, requeue)
+        disposition = pb.DISPOSITION_REQUEUE if requeue else pb.DISPOSITION_REJECT
+        self._settle(self.consuming.take(tag, multiple=False), disposition)
 
     def _basic_recover_async(self, requeue: bool) -> None:
         if not requeue:
             raise AmqpError(Code.NOT_IMPLEMENTED, "requeue=false: recover with requeue=true")
-        self.consuming.settle(self.consuming.take(0, multiple=True), pb.DISPOSITION_REQUEUE)
+        self.consuming.settle(self.consuming.take(0, multiple=True), RETURN)
 
     def _basic_recover(self, requeue: bool) -> None:
         if requeue:  # A client may discard whatever precedes the reply.

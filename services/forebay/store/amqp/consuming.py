@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import takewhile
 
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import NotFoundError, ServiceError
 from forebay.store.amqp.link import Link
 from forebay.store.amqp.unused_prefetch import UnusedPrefetch
@@ -15,7 +16,7 @@ from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.subscription import UNLIMITED, Subscription, SubscriptionFactory
 from forebay.store.listeners.output import CHUNK_BYTES
-from forebay.store.queueing.delivery.consumers import Consumer
+from forebay.store.queueing.delivery.consumers import RETURN, Consumer
 from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
 
 MAX_CONSUMERS = 1000
@@ -277,7 +278,11 @@ class Consuming:
             else:
                 own.append([number, number + 1])
         for subscription, own in ranges.items():
-            subscription.settle([(range(start, stop), disposition, 0) for start, stop in own])
+            is_counted = disposition == RETURN and self._link.session.broker.policies.counts_nacks(
+                subscription.queue.spec
+            )
+            effective = pb.DISPOSITION_REQUEUE if is_counted else disposition
+            subscription.settle([(range(start, stop), effective, 0) for start, stop in own])
             if not subscription.started:
                 self._close_if_done(subscription)
         if self._shared.waiting:

@@ -31,6 +31,7 @@ class _Defaults(NamedTuple):
     quorum: Source
     """The defaults of the quorum queues that clients declare."""
     quorum_priorities: bool
+    quorum_uncounted_nacks: bool
 
     @classmethod
     def of(cls, host: QueueDefaults, store: QueueDefaults) -> _Defaults:
@@ -39,7 +40,12 @@ class _Defaults(NamedTuple):
         limit = host.quorum_delivery_limit or store.quorum_delivery_limit
         classic = {"ack_timeout_ms": timeout // timedelta(milliseconds=1)} if timeout else {}
         quorum = classic | ({"delivery_limit": limit} if limit else {})
-        return cls(Source(DEFAULT, classic), Source(DEFAULT, quorum), host.quorum_priorities or store.quorum_priorities)
+        return cls(
+            Source(DEFAULT, classic),
+            Source(DEFAULT, quorum),
+            host.quorum_priorities or store.quorum_priorities,
+            host.quorum_uncounted_nacks or store.quorum_uncounted_nacks,
+        )
 
 
 class PolicySet:
@@ -72,6 +78,10 @@ class PolicySet:
     def has_quorum_priorities(self, queue: str) -> bool:
         """Return whether a new quorum queue with this qualified name gets two priority levels."""
         return self._defaults_for(queue).quorum_priorities
+
+    def counts_nacks(self, queue: QueueSpec) -> bool:
+        """Return whether a requeue with AMQP's `basic.nack` counts as a failed delivery in this queue."""
+        return not (queue.delivery_limit and queue.is_quorum and self._defaults_for(queue.name).quorum_uncounted_nacks)
 
     def _defaults_for(self, queue: str) -> _Defaults:
         return self._host_defaults.get(split(queue)[0], self._store_defaults)

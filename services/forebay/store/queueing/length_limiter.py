@@ -110,6 +110,11 @@ class LengthLimiter:
             earlier = 0 if core.overhead is None else len(core.backing) + core.uncommitted
             core.overhead = (earlier * (core.overhead or 0) + overhead) / (earlier + len(contents))
 
+    def exact_sizes(self, contents: Sequence[bytes]) -> list[int]:
+        """Return a size for each message that leaves exactly its body, once the limits subtract the estimated rest."""
+        overhead = round(self.depth.overhead)
+        return [len(pb.Message.FromString(content).body) + overhead for content in contents]
+
     @property
     def depth(self) -> limits.QueueDepth:
         """The queue's current message counts and sizes, for checking its length limits when a message arrives.

@@ -303,14 +303,20 @@ class LiveQueue:
         spec = self.core.spec
         admitted = self.deduplication.classify(incoming, positions)
         new = admitted.kept
-        if spec.max_bytes is not None and spec.rules.counts_bodies_only:
+        counts_bodies = spec.max_bytes is not None and spec.rules.counts_bodies_only
+        # A migrated message needs its exact size: if the estimate changed later, the queue would drop messages.
+        is_exact = counts_bodies and incoming.messages.publisher.keeps_refused
+        if counts_bodies and not is_exact:
             self._limiter.measure([incoming.contents[position] for position in new])
         needs_consumer = spec.ttl_ms == 0 or (incoming.ttls is not None and 0 in incoming.ttls)
-        if needs_consumer or (spec.overflow != "drop-head" and limits.has_limit(spec)):
+        if needs_consumer or admission.refuses_overflow(spec, incoming):
             depth = self._limiter.depth
             size = sum(map(incoming.sizes.__getitem__, new))
             demand = self.dispatcher.demand(depth.ready + len(new), depth.ready_bytes + size)
-            admission.apply_limits(admitted, spec, incoming, depth=depth, demand=demand)
+            sizes = self._limiter.exact_sizes(incoming.contents) if is_exact else incoming.sizes
+            admission.apply_limits(admitted, spec, incoming, sizes, depth=depth, demand=demand)
+        if is_exact:
+            self._limiter.measure([incoming.contents[position] for position in admitted.kept])
         return admitted
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:

@@ -111,3 +111,30 @@ async def test_a_moved_message_becomes_due_before_its_idle_queue_expires(tmp_pat
             await store.clock.run(0.5)
             await store.flush()
         assert await store.bodies("due") == [b"job"]
+
+
+@pytest.mark.parametrize("limit", [{"x-max-length": 2}, {"x-max-length-bytes": 7}])
+async def test_a_queue_that_drops_its_oldest_messages_refuses_moved_ones_instead(tmp_path, limit):
+    async with SocketlessStore(tmp_path).running() as store:
+        await store.call(
+            "DeclareQueue", queue=pb.QueueDeclaration(name="ring", durable=True, arguments=json.dumps(limit))
+        )
+        moved = [pb.Message(exchange="", body=body) for body in (b"one", b"two", b"six")]
+        request = pb.PublishRequest(migration=pb.Migration(queue="ring", messages=moved))
+        async for _ in store.handle("Publish", once(read_batch(request.SerializeToString()))):
+            pass
+        assert await store.bodies("ring") == [b"one", b"two"]
+
+
+@pytest.mark.parametrize("header_sizes", [(900, 900, 900, 0, 0, 0), (0, 0, 0, 900, 900, 900), (0, 900, 0, 900, 0, 900)])
+async def test_a_size_limit_takes_exactly_the_moved_bodies_that_fit_whatever_their_headers(tmp_path, header_sizes):
+    async with SocketlessStore(tmp_path).running() as store:
+        arguments = json.dumps({"x-max-length-bytes": 3 * len(b"job")})
+        await store.call("DeclareQueue", queue=pb.QueueDeclaration(name="ring", durable=True, arguments=arguments))
+        moved = [message({"note": "x" * size}, exchange="") for size in header_sizes]
+        for batch in (moved, moved[3:], moved[3:]):
+            request = pb.PublishRequest(migration=pb.Migration(queue="ring", messages=batch))
+            async for _ in store.handle("Publish", once(read_batch(request.SerializeToString()))):
+                pass
+        status = (await store.call("GetQueue", queue="ring")).status
+        assert (status.ready, status.counters.dropped) == (3, 0)

@@ -13,7 +13,7 @@ EMPTY = QueueDepth(0, 0, 0, 0)
 def admitted(*messages, positions=None, depth=EMPTY, demand=0, **spec):
     batch = IncomingBatch(Messages.of(messages), 1000)
     admission = Admission(batch.positions if positions is None else positions)
-    apply_limits(admission, QueueSpec("q", "uid", **spec), batch, depth=depth, demand=demand)
+    apply_limits(admission, QueueSpec("q", "uid", **spec), batch, batch.sizes, depth=depth, demand=demand)
     return tuple(list(part) for part in (admission.kept, admission.expired, admission.refused))
 
 

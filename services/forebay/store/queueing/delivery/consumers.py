@@ -65,6 +65,8 @@ Settlement = tuple[range, int, int] | tuple[range, int, int, bool, bool]
 The items are the delivery numbers, the `Disposition`, and the requeue delay in milliseconds. Two optional items
 describe a requeue: `already_counted`, if it must not count as another failed attempt, and `timed_out`.
 """
+RETURN = -1
+"""A disposition that only the AMQP server uses: a requeue that does not count toward the delivery limit."""
 
 
 class Consumer:

@@ -45,6 +45,7 @@ from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery import ordering_keys
 from forebay.store.queueing.delivery.blocked_keys import STUCK_SECONDS, list_blocked_keys
 from forebay.store.queueing.delivery.consumers import (
+    RETURN,
     SENDING_SECONDS,
     SOLE_CONSUMER_TURNS,
     Consumer,
@@ -824,12 +825,14 @@ class DeliveryDispatcher:
         if disposition == pb.DISPOSITION_REJECT:
             core.counters.rejected += len(numbers)
             self._dead_letters.discard(core.backing.held(spans), deaths.REJECTED, waiter)
-        elif disposition == pb.DISPOSITION_REQUEUE:
-            self.redelivery.discount(spans if already_counted else ())
-            self._requeue(consumer, spans, delay_ms, waiter)
-        elif disposition == pb.DISPOSITION_RELEASE:
+        elif disposition == pb.DISPOSITION_RELEASE or (disposition == RETURN and core.spec.delivery_limit == 1):
             self.redelivery.unseen(spans)
             self._report(waiter)
+        elif disposition in (pb.DISPOSITION_REQUEUE, RETURN):
+            # A returned first delivery is counted, so that the next one shows as a redelivery, but uses no attempt.
+            self.redelivery.excuse(spans if disposition == RETURN else ())
+            self.redelivery.discount(spans if already_counted or disposition == RETURN else ())
+            self._requeue(consumer, spans, delay_ms, waiter)
         elif move := self._moves.all.current:
             core.counters.acked += len(numbers)
             self._moves.remove(move, spans, lambda: self._report(waiter))
@@ -863,7 +866,7 @@ class DeliveryDispatcher:
             self._timeouts = 0
             isolation = self.redelivery.isolation
             if isolation.suspects or isolation.excused:
-                isolation.clear(spans, are_leaving=disposition != pb.DISPOSITION_REQUEUE)
+                isolation.clear(spans, are_leaving=disposition not in (pb.DISPOSITION_REQUEUE, RETURN))
 
     def _requeue(
         self, consumer: Consumer, spans: Sequence[Span], delay_ms: int, waiter: SettlementWaiter | None

@@ -100,14 +100,20 @@ class Admission:
 
 
 def apply_limits(
-    admission: Admission, spec: QueueSpec, incoming: IncomingBatch, *, depth: QueueDepth, demand: int
+    admission: Admission,
+    spec: QueueSpec,
+    incoming: IncomingBatch,
+    sizes: Sequence[int],
+    *,
+    depth: QueueDepth,
+    demand: int,
 ) -> None:
     """Apply a queue's length limits and zero TTLs to a published batch, and update `admission`.
 
     Messages that do not fit are marked as refused, unless the queue drops its oldest messages to make room. Those with
     a TTL of 0 that no consumer can take are marked as `expired`, or as `overdue` if they must be dead-lettered. They
     are not marked so in an internal queue, or if they count as overflow; see `QueueRules.overflows_before_expiry`.
-    `demand` is the number of deliveries that consumers can accept now.
+    `demand` is the number of deliveries that consumers can accept now, and `sizes` has the size of each message.
     """
     zero_ttl = with_zero_ttl(spec.ttl_ms, incoming.ttls, admission.kept)
     overflows_first = spec.max_length == 0 and spec.rules.overflows_before_expiry
@@ -117,9 +123,19 @@ def apply_limits(
             admission.overdue = set(late)
         else:
             _expire(admission, late)
-    if spec.overflow != "drop-head" and limits.has_limit(spec):
+    if refuses_overflow(spec, incoming):
         is_closed = spec.max_length == 0 and spec.rules.refuses_before_delivery
-        _refuse(admission, spec, incoming, depth, 0 if spec.count_unacked or is_closed else demand)
+        # With `drop-head`, the queue would drop the excess if a consumer left before it took its share.
+        needs_room = spec.count_unacked or is_closed or spec.overflow == "drop-head"
+        _refuse(admission, spec, sizes, depth, 0 if needs_room else demand)
+
+
+def refuses_overflow(spec: QueueSpec, incoming: IncomingBatch) -> bool:
+    """Return whether a queue refuses the messages of a batch that exceed its limits, instead of dropping others.
+
+    A migrated message is always refused, because its source broker then keeps it, and nothing is lost.
+    """
+    return limits.has_limit(spec) and (spec.overflow != "drop-head" or incoming.messages.publisher.keeps_refused)
 
 
 def _expire(admission: Admission, late: Sequence[int]) -> None:
@@ -129,9 +145,9 @@ def _expire(admission: Admission, late: Sequence[int]) -> None:
         admission.kept = [position for position in admission.kept if position not in expired]
 
 
-def _refuse(admission: Admission, spec: QueueSpec, incoming: IncomingBatch, depth: QueueDepth, demand: int) -> None:
-    kept, sizes = admission.kept, incoming.sizes
-    if spec.max_bytes is not None and incoming.largest > spec.max_bytes:
+def _refuse(admission: Admission, spec: QueueSpec, sizes: Sequence[int], depth: QueueDepth, demand: int) -> None:
+    kept = admission.kept
+    if spec.max_bytes is not None and max(sizes, default=0) > spec.max_bytes:
         largest = spec.max_bytes + round(depth.overhead)
         admission.oversized = [position for position in kept if sizes[position] > largest]
         kept = [position for position in kept if sizes[position] <= largest]

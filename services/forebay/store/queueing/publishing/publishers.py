@@ -25,7 +25,7 @@ class PublisherRules(NamedTuple):
     keeps_refused: bool = False
     """Whether the publisher's source broker keeps a refused message and sends it again.
 
-    If so, the Store does not dead-letter refused messages.
+    If so, the Store does not dead-letter refused messages, and a full queue refuses them even with `drop-head`.
     """
     is_deduplicated_by_id: bool = True
     """Whether a queue's `deduplicationWindow` applies.
