@@ -9,7 +9,7 @@ from unittest.mock import patch
 import pytest
 import yaml
 
-from forebay.cli.errors import IncompleteError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.manifests.importers import import_files
 from forebay.cli.migrate.mosquitto import Job, migrate_mosquitto, read_database
 from forebay.cli.options import Output
@@ -61,8 +61,8 @@ CASES = {
     "queued QoS 0": Case(OPEN + "queue_qos0_messages true\n"),
     "upgraded QoS": Case(OPEN + "upgrade_outgoing_qos true\n"),
     "other dropped settings": Case(
-        OPEN + "allow_duplicate_messages false\ncheck_retain_source false\nclientid_prefixes id-\nmax_keepalive 65535\n"
-        "max_inflight_bytes 100000\nallow_zero_length_clientid false\nsys_interval 0\nmax_topic_alias 0\n"
+        OPEN + "allow_duplicate_messages false\ncheck_retain_source false\nmax_keepalive 65535\n"
+        "max_inflight_bytes 100000\nsys_interval 0\nmax_topic_alias 0\n"
     ),
 }
 SKIPPED = {"use_subject_as_username", "mount_point", "psk_hint"}
@@ -157,6 +157,31 @@ async def test_device_gets_what_a_restarted_mosquitto_would_give_it(tmp_path, ca
         await server.close()
     async with run_mosquitto(site.settings) as mosquitto:
         assert found == site.return_of_the_device(mosquitto.port)
+
+
+async def test_revoked_device_is_refused_after_the_remedy_for_a_crlfile(tmp_path):
+    site = Site(tmp_path, Case(LOGINS + SECOND + CERTIFICATES))
+    port = free_port()
+    # Only the listener with certificates is for other machines, so the import makes two StoreUsers.
+    settings = f"listener {port} 127.0.0.1\n{site.settings.replace(' 127.0.0.1', '')}"
+    (configuration := tmp_path / "mosquitto.conf").write_text(f"{settings}crlfile ca.crl\n")
+    with pytest.raises(InputError, match="crlfile") as refusal:
+        import_files([configuration], site.manifests, "", Output.JSON)
+    assert ("spec.devices.revoked" in refusal.value.remedy, site.manifests.exists()) == (True, False)
+
+    configuration.write_text(settings)
+    import_files([configuration], site.manifests, "", Output.JSON)
+    server = imported_store(site.manifests)
+    try:
+        await server.start()
+        with closing(site.device(port)) as device, site.application(port) as application:
+            assert (device.code, application.code) == (0, 0)
+        server.users["main-devices"]["devices"]["revoked"] = ["oven"]
+        await server.applied()
+        with closing(site.device(port)) as device:
+            assert device.code != 0
+    finally:
+        await server.close()
 
 
 def test_every_converted_setting_has_a_case():

@@ -5,6 +5,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from forebay.migration.mosquitto.files import Files, Notes, Setting, settings_of
+from forebay.migration.mosquitto.restrictions import refuse_restrictions
+from forebay.util.command_errors import InputError
 
 Settings = dict[str, Setting]
 
@@ -14,7 +16,6 @@ LIMITS = (
 )
 DEFAULTS = {"max_queued_messages": 1000, "max_queued_bytes": 0, "max_inflight_messages": 20, "message_size_limit": 0}
 """The limits that Mosquitto 2 applies unless they are configured. 0 means no limit."""
-PLUGINS = ("plugin", "auth_plugin", "global_plugin", "plugin_load")
 SECURITY = ("allow_anonymous", "password_file", "acl_file")
 """Names of Mosquitto's authentication and authorization settings.
 
@@ -30,27 +31,37 @@ _OF_BRIDGE = (
     *("password", "remote_", "restart_timeout", "round_robin", "start_type", "threshold", "topic", "try_private"),
     "username",
 )
+_WITHOUT_EQUIVALENT = (
+    *("accept_protocol_versions", "allow_zero_length_clientid", "auto_id_prefix", "disable_client_cert_date_checks"),
+    *("enable_control_api", "global_max_", "http_dir", "listener_auto_id_prefix", "max_keepalive", "max_topic_alias"),
+    *("packet_buffer_size", "proxy_protocol_", "psk_file", "retain_expiry_interval"),
+    *("retained_persistence", "retry_interval", "set_tcp_nodelay", "socket_domain", "store_clean_interval"),
+    *("websockets_headers_size", "ffdc_output", "max_log_entries", "trace_"),
+)
 _REASONS = {
     ("persistence", "autosave_"): "the Store always syncs to disk; `forebay migrate mosquitto` loads mosquitto.db",
     ("queue_qos0_messages",): "a session collects only messages with QoS 1 or 2 while it is offline",
     ("log_", "connection_messages", "websockets_log_level"): "the Store logs to standard error",
-    ("clientid_prefixes",): "every client ID is accepted",
     _OF_BRIDGE: "part of an outgoing bridge",
     ("connection",): "the Store opens no bridges: configure this one on the other broker",
+    ("include_dir",): "as in Mosquitto, an included file cannot include others",
     ("user", "pid_file"): "the pod or the service manager runs the process",
     ("sys_interval",): "there is no $SYS tree: use the Store's metrics",
-    ("crlfile",): "revoked certificates are ACCEPTED until you list their names in spec.devices.revoked",
     ("capath",): "put those certificates into one file, and name it as cafile",
-    ("tls_", "ciphers", "dhparamfile"): "the Store offers TLS 1.2 and 1.3 with Python's default ciphers",
+    ("tls_", "dhparamfile"): "the Store offers TLS 1.2 and 1.3 with Python's default ciphers",
     ("memory_limit",): "set spec.memory.limit, which covers the whole process",
     ("max_inflight_bytes",): "a client may have 4 MiB of unacknowledged messages",
     ("upgrade_outgoing_qos",): "a message is delivered, and kept for an offline session, only with its publisher's QoS",
     ("max_qos", "maximum_qos", "retain_available"): "clients may use every QoS, and retained messages",
     ("allow_duplicate_messages",): "a client with overlapping subscriptions gets a message once",
     ("check_retain_source",): "a retained message outlasts the permissions of its publisher",
-    ("plugin", "auth_", "global_plugin"): "the logins and permissions of plugins are not imported",
+    ("plugin_", "auth_opt_", "auth_plugin_deny_special_chars"): "a Store has no plugins",
+    _WITHOUT_EQUIVALENT: "the Store has no equivalent",
 }
-"""Explanations of why Mosquitto settings are not converted. Each key is a tuple of prefixes of setting names."""
+"""Explanations of why Mosquitto settings are not converted. Each key is a tuple of prefixes of setting names.
+
+The import refuses any other setting that it does not convert, because that might restrict access.
+"""
 
 
 @dataclass(eq=False)
@@ -101,6 +112,7 @@ def read_configuration(paths: list[Path], files: Files, notes: Notes) -> Configu
     A warning is added to `notes` for each setting that has no equivalent in a Store. Raises `InputError`.
     """
     settings = list(_with_includes(paths, files))
+    refuse_restrictions(settings)
     per_listener = any(line.name == "per_listener_settings" and line.flag() for line in settings)
     default = Listener(Setting(paths[0], 1, "listener", ""))
     found = Configuration([default], {})
@@ -116,7 +128,7 @@ def read_configuration(paths: list[Path], files: Files, notes: Notes) -> Configu
         else:
             found.settings[setting.name] = setting
             if setting.name not in (*SECURITY, *LIMITS, "per_listener_settings", "port", "bind_address"):
-                notes.append(setting.note(f"dropped: {_reason(setting.name)}"))
+                notes.append(setting.note(f"dropped: {_reason(setting)}"))
     for name, value in DEFAULTS.items():
         found.settings.setdefault(name, Setting(paths[0], 0, name, str(value)))
     for listener in found.listeners:
@@ -169,5 +181,9 @@ def _port(setting: Setting) -> int:
     return setting.number()
 
 
-def _reason(name: str) -> str:
-    return next((text for starts, text in _REASONS.items() if name.startswith(starts)), "the Store has no equivalent")
+def _reason(setting: Setting) -> str:
+    """Return why a setting is dropped. Raises `InputError` if it is unknown."""
+    if reason := next((text for starts, text in _REASONS.items() if setting.name.startswith(starts)), ""):
+        return reason
+    problem = f"{setting.file}:{setting.line}: the setting {setting.name} is unknown, and might restrict access"
+    raise InputError(problem, "Correct its name, or remove the line if the Store can do without it.")

@@ -1,16 +1,16 @@
 """Builds the Store, its users and their Secrets from Mosquitto's files."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
 from forebay.api.password_file import parse_password_file
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.migration.mosquitto.acl import Acl
-from forebay.migration.mosquitto.configuration import PLUGINS, Listener, read_configuration
+from forebay.migration.mosquitto.configuration import Listener, read_configuration
 from forebay.migration.mosquitto.files import Files, Notes, Setting, is_configuration, settings_of
 from forebay.migration.mosquitto.limits import session_limits, store_limits, stricter_limits
-from forebay.migration.mosquitto.listeners import bind_address, has_logins, is_local, select_listeners
+from forebay.migration.mosquitto.listeners import bind_address, check_reach, has_logins, is_local, select_listeners
 from forebay.util.command_errors import InputError
 
 Manifest = dict[str, Any]
@@ -21,6 +21,7 @@ SECRET_BYTES = 200_000
 `kubectl apply` copies the whole Secret into an annotation, and annotations are limited to 256 KiB.
 """
 ANONYMOUS = "anonymous"
+PASSWORDS, CERTIFICATES = "passwords", "certificates"
 ALL_TOPICS = {"configure": "^amq[.]share[.]", "write": "^amq[.]topic$", "read": "^amq[.](topic$|share[.])"}
 
 
@@ -103,21 +104,36 @@ class MosquittoImport:
                 self.notes.append(listener.start._replace(name="websockets_origin").note(f"{problem}: {remedy}"))
 
     def _add_devices(self) -> None:
+        """Add the StoreUser `devices`, or two StoreUsers if only one kind of login is restricted to loopback."""
         listeners = list(filter(has_logins, self._listeners.values()))
-        devices: Manifest = {}
-        if listener := next((one for one in listeners if not one.identifies_by_certificate), None):
+        homes = {
+            PASSWORDS: [one for one in listeners if not one.identifies_by_certificate],
+            CERTIFICATES: [one for one in listeners if one.identifies_by_certificate],
+        }
+        by_locality: dict[bool, Manifest] = {}
+        for login, own in homes.items():
+            if own:
+                by_locality.setdefault(bool(_locality(own)), {}).update(self._logins(login, own[0]))
+                self._check_other_listeners(login, own)
+        acl = self._acl(listeners[0]) if listeners else None
+        for is_loopback, devices in by_locality.items():
+            name = "local-devices" if is_loopback and len(by_locality) > 1 else "devices"
+            locality = {"loopbackOnly": True} if is_loopback else {}
+            self._add_user(name, {"devices": devices} | locality, acl.device_rules() if acl else None)
+
+    def _logins(self, login: str, listener: Listener) -> Manifest:
+        if login == PASSWORDS:
             secrets = self._add_passwords(listener.settings["password_file"])
-            devices["passwordsFrom"] = [{"secretRef": {"name": name, "key": "passwords"}} for name in secrets]
-        if listener := next((one for one in listeners if one.identifies_by_certificate), None):
-            secret = self._add_pem_secret("devices-ca", {"ca.crt": listener.settings["cafile"]})
-            devices["caFrom"] = {"secretRef": {"name": secret, "key": "ca.crt"}}
-        if not devices:
-            return
-        acl = self._acl(listeners[0])
-        self._add_user("devices", {"devices": devices} | _locality(listeners), acl.device_rules() if acl else None)
-        source = ", from loopback addresses" if _locality(listeners) else ""
+            return {"passwordsFrom": [{"secretRef": {"name": name, "key": "passwords"}} for name in secrets]}
+        secret = self._add_pem_secret("devices-ca", {"ca.crt": listener.settings["cafile"]})
+        return {"caFrom": {"secretRef": {"name": secret, "key": "ca.crt"}}}
+
+    def _check_other_listeners(self, login: str, homes: list[Listener]) -> None:
+        """Note each listener that did not accept a kind of login in Mosquitto, since the Store's will."""
+        source = ", from loopback addresses" if _locality(homes) else ""
         for other in self._listeners.values():
-            for login in _new_logins(other, devices):
+            if other not in homes and (login == PASSWORDS or "certfile" in other.settings):
+                check_reach(login, homes, other)
                 self.notes.append(other.start.note(f"the {login} of other listeners also log in here{source}"))
 
     def _add_anonymous(self) -> Manifest:
@@ -152,9 +168,6 @@ class MosquittoImport:
         if setting := listener.settings.get("acl_file"):
             path = self._files.require(setting)
             return Acl(settings_of(path, self._files.read(path)), self.notes)
-        if plugin := next((self._settings[name] for name in PLUGINS if name in self._settings), None):
-            self.notes.append(plugin.note("it may restrict topics, so the users have none: add their mqtt rules"))
-            return Acl((), self.notes)
         return None
 
     def _add_user(self, username: str, spec: Manifest, rules: list[Manifest] | None) -> None:
@@ -205,17 +218,6 @@ def _locality(listeners: Iterable[Listener]) -> Manifest:
     Otherwise return an empty dict.
     """
     return {"loopbackOnly": True} if all(map(is_local, listeners)) else {}
-
-
-def _new_logins(listener: Listener, devices: Manifest) -> Iterator[str]:
-    """Yield the login methods that a listener will accept in the Store, but did not accept in Mosquitto.
-
-    The possible values are `passwords` and `certificates`. `devices` has the converted login settings for MQTT devices.
-    """
-    if "passwordsFrom" in devices and (listener.identifies_by_certificate or not has_logins(listener)):
-        yield "passwords"
-    if "caFrom" in devices and "certfile" in listener.settings and not listener.identifies_by_certificate:
-        yield "certificates"
 
 
 def _manifest(kind: str, name: str, spec: Manifest) -> Manifest:

@@ -9,12 +9,15 @@ from ipaddress import ip_address
 from forebay.migration.mosquitto.configuration import Listener
 from forebay.migration.mosquitto.files import Notes
 from forebay.runtime.network.address import Address
+from forebay.util.command_errors import InputError
 
 LOOPBACK = "127.0.0.1"
 
 
 def is_local(listener: Listener) -> bool:
     """Return whether a listener's address is a loopback address, which only its own machine can reach."""
+    if interface := listener.value("bind_interface"):  # It takes precedence over the address.
+        return interface.split()[0] in ("lo", "lo0")
     return Address(listener.address.lower(), 0).is_loopback
 
 
@@ -82,18 +85,42 @@ def _conflict(listener: Listener, others: list[Listener]) -> str:
     return ""
 
 
+def check_reach(login: str, homes: list[Listener], other: Listener) -> None:
+    """Raise `InputError` if the logins of the listeners `homes` would admit further clients on the listener `other`.
+
+    A Store accepts a login on all its listeners. That adds nothing if each client of `other` could use one of `homes`.
+    """
+    are_local = all(map(is_local, homes))  # Their StoreUser is then restricted to loopback.
+    for home in homes:
+        is_reachable = are_local or is_local(other) or _network(home) in ("", _network(other))
+        needs_certificate = home.flag("require_certificate") and not home.identifies_by_certificate
+        has_certificate = other.flag("require_certificate") and other.value("cafile") == home.value("cafile")
+        if is_reachable and (has_certificate or not needs_certificate):
+            return
+    problem = f"the {login} of port {homes[0].port} would also log in on port {other.port}, which admits more clients"
+    remedy = "A Store accepts a login on every listener. Import the two listeners into separate Stores, with --name."
+    raise InputError(f"{other.start.file}:{other.start.line}: {problem}", remedy)
+
+
+def _network(listener: Listener) -> str:
+    """Return the interface or address to which a listener is restricted, or an empty string."""
+    address = listener.address.lower()
+    return listener.value("bind_interface") or ("" if address in ("0.0.0.0", "::") else address)  # noqa: S104
+
+
 def bind_address(listener: Listener, notes: Notes) -> str | None:
     """Return the IP address that the Store's listener should bind to, converted from a Mosquitto listener.
 
-    If Mosquitto's listener has only a host name or an interface, the result is the loopback address. If it has no
+    If Mosquitto's listener has a host name or an interface, the result is the loopback address. If it has no
     address or interface at all, the result is None, which selects the Store's default.
     """
     if not (listener.address or listener.value("bind_interface")):
         reason = f"outside Kubernetes it listens on {LOOPBACK}, until you set its address to 0.0.0.0"
         notes.append(listener.start.note(reason))
         return None
+    stated = "" if listener.value("bind_interface") else listener.address
     try:
-        address = ip_address(LOOPBACK if listener.address.lower() == "localhost" else listener.address)
+        address = ip_address(LOOPBACK if stated.lower() == "localhost" else stated)
     except ValueError:
         notes.append(listener.start.note(f"changed to {LOOPBACK}: set its address to an IP address, or remove that"))
         return LOOPBACK

@@ -76,15 +76,71 @@ def test_users_with_alike_topics_share_a_rule(run):
     ]
 
 
+def test_empty_acl_gives_no_topics(run):
+    assert run(SECURED, acl="")[0]["main-devices"]["permissions"] == [{"mqtt": [{}]}]
+
+
 @pytest.mark.parametrize(
-    ("configuration", "acl", "rule"),
+    ("refused", "harmless"),
     [
-        (SECURED, "", {}),
-        ("listener 1\npassword_file passwd\nplugin acl.so", "", {}),
+        ("crlfile ca.crl", ""),
+        ("clientid_prefixes secure-", ""),
+        ("plugin dynsec.so", ""),
+        ("auth_plugin acl.so", ""),
+        ("global_plugin acl.so", ""),
+        ("plugin_load acl acl.so", ""),
+        ("ciphers HIGH", ""),
+        ("enable_proxy_protocol 2", ""),
+        ("proxy_protocol_v2_require_tls true", "proxy_protocol_v2_require_tls false"),
+        ("tls_version tlsv1.3", "tls_version tlsv1.2"),
+        ("accept_protocol_versions 5", "accept_protocol_versions 3, 4,5"),
+        ("allow_zero_length_clientid false", "allow_zero_length_clientid true"),
+        ("allowed_networks 10.0.0.0/8", "set_tcp_nodelay true"),
     ],
 )
-def test_import_gives_no_further_topics(run, configuration, acl, rule):
-    assert run(configuration, acl=acl)[0]["main-devices"]["permissions"] == [{"mqtt": [rule]}]
+def test_setting_whose_omission_may_admit_more_clients_is_refused(run, refused, harmless):
+    with pytest.raises(InputError, match=refused.split()[0]):
+        run(SECURED + "include_dir conf.d", **{"conf.d/a.conf": refused})
+    run(SECURED + harmless)
+
+
+TLS = "certfile pem\nkeyfile pem\ncafile pem\nrequire_certificate true\n"
+CERTIFICATES = TLS + "use_identity_as_username true\n"
+OPEN = "listener 2\nprotocol websockets\nallow_anonymous true\n"
+
+
+@pytest.mark.parametrize(
+    "listeners",
+    [
+        "listener 1 10.0.0.5\npassword_file passwd\n" + OPEN,
+        "listener 1\nbind_interface eth1\npassword_file passwd\n" + OPEN,
+        "listener 1\npassword_file passwd\n" + TLS + OPEN,
+        "listener 1 10.0.0.5\n" + CERTIFICATES + OPEN + "certfile pem\nkeyfile pem\n",
+    ],
+    ids=["address", "interface", "second factor", "certificates"],
+)
+def test_login_that_another_listener_would_open_to_more_clients_is_refused(run, listeners):
+    with pytest.raises(InputError, match="would also log in on port 2"):
+        run("per_listener_settings true\n" + listeners)
+    for alone in listeners.split("listener 2"):
+        run(alone if alone.startswith("listener") else f"listener 2{alone}")
+
+
+def test_local_passwords_stay_local_beside_certificates_from_anywhere(run):
+    found, _ = run("password_file passwd\nlistener 1 127.0.0.1\nlistener 2\n" + CERTIFICATES)
+    users = {
+        name: (*found[name]["devices"], found[name].get("loopbackOnly"))
+        for name in ("main-devices", "main-local-devices")
+    }
+    assert users == {"main-devices": ("caFrom", None), "main-local-devices": ("passwordsFrom", True)}
+
+
+def test_interface_takes_precedence_over_the_address(run):
+    found, _ = run("listener 1 0.0.0.0\nbind_interface lo\nallow_anonymous true")
+    assert (found["main"]["listeners"]["mqtt"]["address"], found["main-anonymous"]["loopbackOnly"]) == (
+        "127.0.0.1",
+        True,
+    )
 
 
 def test_user_name_replaces_the_client_id_only_on_its_listener(run):
