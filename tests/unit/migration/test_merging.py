@@ -17,7 +17,7 @@ from support.common.imported_manifests import MOSQUITTO, contents
 def export(word="first-word", queues=("orders",), users=("shop",), write=".*", hosts=("shop",)):
     return {
         "rabbit_version": "4.2.0",
-        "vhosts": [{"name": name} for name in hosts],
+        "vhosts": [{"name": name} for name in ("/", *hosts)],
         "users": [{"name": name, "password": word} for name in users],
         "permissions": [{"user": name, "vhost": "/", "write": write} for name in users],
         "queues": [{"name": name, "vhost": "/"} for name in queues],

@@ -19,7 +19,7 @@ CAP = {"name": "cap", "vhost": "/", "pattern": ".*", "definition": {"max-length"
 
 
 def export(host="shop", version="4.2.0", **sections):
-    hosts = [{"name": host, "limits": {"max-queues": 3}}]
+    hosts = [{"name": host, "limits": {"max-queues": 3}}, {"name": "/"}]
     return {"rabbit_version": version, "vhosts": hosts, "queues": [{"name": "mail", "vhost": host}], **sections}
 
 

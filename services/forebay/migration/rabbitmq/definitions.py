@@ -6,6 +6,7 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
 
+from forebay.migration.rabbitmq.versions import ASSUMED, Version
 from forebay.util.command_errors import InputError
 
 REMEDY = "Export the file again with `rabbitmqctl export_definitions FILE`."
@@ -149,11 +150,21 @@ class Definitions(BaseModel):
     operator_policies: list[Policy] = []
     parameters: list[Parameter] = []
     global_parameters: list[Parameter] = []
+    _listed_hosts: set[str] = set()
+
+    def lacks_host(self, name: str) -> bool:
+        """Return whether the file has a list of virtual hosts, and this one is not in it."""
+        return bool(self._listed_hosts) and name not in self._listed_hosts
+
+    @cached_property
+    def stated_version(self) -> Version | None:
+        """The version of the RabbitMQ that wrote the file, or None if the file states none."""
+        return Version.parse(self.rabbitmq_version) or Version.parse(self.rabbit_version)
 
     @property
-    def is_version_4(self) -> bool:
-        """Whether the file states that it was written by RabbitMQ 4.0 or later."""
-        return (self.rabbitmq_version or self.rabbit_version)[:2] not in ("", "0.", "2.", "3.")
+    def version(self) -> Version:
+        """The version of RabbitMQ whose rules apply to the file."""
+        return self.stated_version or ASSUMED
 
     @cached_property
     def quorum_hosts(self) -> set[str]:
@@ -196,6 +207,7 @@ def read_definitions(text: str) -> Definitions:
     section: tuple[object, ...] = ()
     try:
         found = Definitions.model_validate_json(text)
+        found._listed_hosts = {host.name for host in found.vhosts}
         for index, parameter in enumerate(found.parameters):
             if parameter.component == "operator_policy":
                 section, value = ("parameters", index, "value"), _as_table(parameter.value)

@@ -9,6 +9,8 @@ from typing import Any, NamedTuple
 
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import API_VERSION
+from forebay.migration.rabbitmq.definitions import whole_numbers
+from forebay.util.command_errors import InputError
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 Manifest = dict[str, Any]
@@ -71,19 +73,20 @@ class Resources:
     def limits(self, subject: object, stated: dict[str, Any], fields: dict[str, str]) -> Manifest:
         """Convert the RabbitMQ limits of a user or virtual host to the fields of a Forebay spec.
 
-        `fields` maps each RabbitMQ key to its field name. A negative value means no limit.
+        `fields` maps each RabbitMQ key to its field name. A negative value means no limit. Raises `InputError`.
         """
         found = {}
-        for key, value in stated.items():
+        for key, value in whole_numbers(stated).items():
             if key not in fields or type(value) is not int:
-                self.note(subject, key, f"dropped: the limits are {' and '.join(fields)}, each an integer")
-            elif 0 <= value <= MAX_LIMIT:
+                problem = f"the limit {key!r:.60} of the {subject} cannot be converted: {value!r:.60}"
+                raise InputError(problem, f"Use only {' and '.join(fields)}, each with an integer.")
+            if 0 <= value <= MAX_LIMIT:
                 found[fields[key]] = value
         return found
 
     def problem(self, kind: str, spec: Manifest) -> str:
         """Validate a spec for a resource of this kind, and return the violations, or "" if it is valid."""
-        return "; ".join(map(str, read_object(self._manifest(kind, self.store, spec)).violations))
+        return "; ".join(map(str, read_object(self.manifest(kind, self.store, spec)).violations))
 
     def add(self, subject: Subject, kind: str, spec: Manifest) -> bool:
         """Add a manifest for a RabbitMQ object, and return True.
@@ -93,8 +96,9 @@ class Resources:
         if problem := "only its first entry counts" if subject in self.manifests else self.problem(kind, spec):
             self.skip(subject, problem)
         else:
-            self.manifests[subject] = self._manifest(kind, subject.resource_name(self.store), spec)
+            self.manifests[subject] = self.manifest(kind, subject.resource_name(self.store), spec)
         return not problem
 
-    def _manifest(self, kind: str, name: str, spec: Manifest) -> Manifest:
+    def manifest(self, kind: str, name: str, spec: Manifest) -> Manifest:
+        """Build the manifest of a resource that belongs to the Store, without adding it."""
         return make_manifest(kind, name, spec if kind == "Store" else {"storeRef": {"name": self.store}, **spec})

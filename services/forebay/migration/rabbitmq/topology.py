@@ -8,7 +8,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
 from forebay.api.model import MAX_LIST_LENGTH
-from forebay.api.queue_settings import BY_ARGUMENT, from_arguments
+from forebay.api.queue_settings import BY_ARGUMENT, DELAYED_RETRY_KEYS, from_arguments
 from forebay.api.v1alpha1 import ExchangeType, PolicyTarget
 from forebay.migration.rabbitmq import protected
 from forebay.migration.rabbitmq.definitions import BUILT_IN_EXCHANGES, RESERVED, Binding, Declaration, Definitions
@@ -101,19 +101,25 @@ class TopologyConverter:
 
     def _add_queue(self, queue: Declaration) -> None:
         subject = Subject("queue", queue.name, queue.vhost)
-        queue.arguments = self._definitions.queue_arguments(queue)
+        arguments = self._definitions.queue_arguments(queue)
+        queue_type = str(arguments.get("x-queue-type", "classic"))
+        version = self._definitions.version
+        ignored = {name for name in arguments if version.ignores(name.removeprefix("x-"), queue_type)}
+        queue.arguments = {name: value for name, value in arguments.items() if name not in ignored}
         try:
             from_arguments(queue.arguments)
         except ValueError as error:
             self._resources.skip(subject, str(error))
             return
-        for name in sorted(queue.arguments.keys() - BY_ARGUMENT.keys()):
+        for name in sorted(ignored):
+            self._resources.note(subject, name, f"dropped: it has no effect on this queue in RabbitMQ {version}")
+        for name in sorted(queue.arguments.keys() - BY_ARGUMENT.keys() - {f"x-{key}" for key in DELAYED_RETRY_KEYS}):
             self._resources.note(subject, name, "has no effect in the Store")
         if self._protect and protected.add_queue(
             subject, queue, self._resources, quorum_limit=self._quorum_limit(queue)
         ):
             self._imported.add(subject)
-            if queue.arguments.get("x-queue-type") == "quorum" and self._definitions.is_version_4:
+            if queue.arguments.get("x-queue-type") == "quorum" and self._definitions.version.has_quorum_defaults:
                 self._resources.note(
                     subject, "maxPriority", "set it before the first apply if publishers use priorities"
                 )
@@ -125,7 +131,7 @@ class TopologyConverter:
         matcher = self._matchers.get(queue.vhost)
         policies = matcher.find(queue.name, PolicyTarget.QUORUM_QUEUES) if matcher else []
         has_policy_limit = any(policy.spec.delivery_limit is not None for policy in policies)
-        return QUORUM_DELIVERY_LIMIT if self._definitions.is_version_4 and not has_policy_limit else None
+        return QUORUM_DELIVERY_LIMIT if self._definitions.version.has_quorum_defaults and not has_policy_limit else None
 
     def _add_binding(self, binding: Binding) -> None:
         destination = Subject(binding.destination_type, binding.destination, binding.vhost)

@@ -73,11 +73,13 @@ def _has_usable_hash(user: User) -> bool:
 
 def _permissions(definitions: Definitions, resources: Resources) -> dict[str, list[Manifest]]:
     topics: dict[tuple[str, str], list[Permission]] = defaultdict(list)
-    for restriction in definitions.topic_permissions:
+    latest = {(entry.user, entry.vhost, entry.exchange): entry for entry in definitions.topic_permissions}
+    for restriction in latest.values():
         if restriction.exchange:  # The default exchange has no topics, so RabbitMQ never consults that entry.
             topics[restriction.user, restriction.vhost].append(restriction)
     by_user = defaultdict(list)
-    for grant in definitions.permissions:
+    # As in RabbitMQ, a later entry replaces an earlier one.
+    for grant in {(entry.user, entry.vhost): entry for entry in definitions.permissions}.values():
         permission: Manifest = {"virtualHost": grant.vhost, **_patterns(grant, "configure", "write", "read")}
         if restrictions := topics.pop((grant.user, grant.vhost), []):
             permission["topics"] = [

@@ -201,3 +201,113 @@ def test_imports_for_different_stores_share_no_resource_name():
 def test_implicit_priorities_of_a_quorum_queue_are_noted(version, noted):
     _, notes = convert(protect=True, rabbit_version=version, queues=[{"name": "q", "type": "quorum"}])
     assert ("maxPriority" in notes) == noted
+
+
+@pytest.mark.parametrize(
+    ("key", "version", "target"),
+    [
+        ("max-in-memory-length", "3.12.6", "Queues"),
+        ("max-in-memory-length", "3.12.7", "QuorumQueues"),
+        ("max-in-memory-bytes", "3.13.0-rc.1", "QuorumQueues"),
+        ("target-group-size", "3.11.28", "Queues"),
+        ("target-group-size", "4.3.0", "QuorumQueues"),
+        ("queue-leader-locator", "3.13.7", "QuorumQueues"),
+        ("queue-leader-locator", "4.0.0", "Queues"),
+        ("stream-filter-size-bytes", "3.13.7", "Queues"),
+        ("ha-sync-batch-size", "3.10.0", "Queues"),
+        ("selector-fields", "4.3.0", None),
+    ],
+)
+def test_policy_applies_to_the_queue_types_of_the_exact_version(key, version, target):
+    specs, _ = convert(rabbit_version=version, policies=[policy({key: 1, "max-length": 3}, **{"apply-to": "queues"})])
+    assert specs.get("policy p", {}).get("applyTo") == target
+
+
+@pytest.mark.parametrize(
+    ("version", "default", "by_policy", "by_argument"),
+    [("3.11.0", "30m", [None], False), ("4.2.0", "30m", ["1m"], True), ("4.3.0", None, [None, "1m", None], False)],
+)
+def test_consumer_timeout_applies_where_the_version_enforces_it(version, default, by_policy, by_argument):
+    queues = [{"name": "q", "arguments": {"x-consumer-timeout": 60_000}}]
+    specs, _ = convert(rabbit_version=version, queues=queues, policies=[policy({"consumer-timeout": 60_000})])
+    assert specs["store main"]["queueDefaults"].get("ackTimeout") == default
+    assert [spec.get("ackTimeout") for name, spec in specs.items() if "policy" in name] == by_policy
+    assert ("arguments" in specs["imported queue queues-1"]["queues"][0]) == by_argument
+
+
+def test_delayed_retry_of_a_policy_applies_to_quorum_queues():
+    definition = {"delayed-retry-type": "all", "delayed-retry-min": 1000, "delayed-retry-max": 60_000}
+    specs, _ = convert(rabbit_version="4.3.0", policies=[policy(definition)])
+    assert "redelivery" not in specs["policy p"]
+    assert specs["quorum policy p"]["redelivery"] == {"delay": "1s", "maxDelay": "1m"}
+
+
+@pytest.mark.parametrize(("version", "messages"), [("3.13.7", {"maxSize": "64MiB"}), ("4.0.0", None)])
+def test_store_accepts_messages_as_large_as_the_version_does_by_default(version, messages):
+    assert convert(rabbit_version=version)[0]["store main"].get("messages") == messages
+
+
+LIMIT = policy({"max-length": 3}, name="limit")
+UNSUPPORTED = "(?<!x)$"
+SHOP = [{"name": "shop"}]
+EXPIRING = {"queues": [{"name": "q", "arguments": QUORUM | {"x-expires": 5}}], "policies": [policy({"expires": 9})]}
+
+
+@pytest.mark.parametrize(
+    ("definitions", "problem", "correction"),
+    [
+        (
+            {"policies": [policy({"max-in-memory-length": 0})]},
+            "depends on RabbitMQ's version",
+            {"rabbitmq_version": "3.13.7"},
+        ),
+        (
+            {"policies": [policy({}, UNSUPPORTED, priority=1), LIMIT]},
+            "policy p cannot be converted",
+            {"policies": [policy({}, UNSUPPORTED, priority=-1), LIMIT]},
+        ),
+        (
+            {"policies": [policy({"delivery-limit": -1}, UNSUPPORTED)]},
+            "policy p cannot be converted",
+            {"policies": [policy({"delivery-limit": -1}, "[^x]$")]},
+        ),
+        (
+            {"queues": [{"name": "q"}], "policies": [policy({}), LIMIT]},
+            "either may apply",
+            {"policies": [policy({}, priority=1), LIMIT]},
+        ),
+        (EXPIRING | {"rabbit_version": "3.13.7"}, "delete it sooner", {"queues": [{"name": "q", "arguments": QUORUM}]}),
+        (
+            {"vhosts": [{"name": "/", "limits": {"max-queues": "5"}}]},
+            "limit 'max-queues'",
+            {"vhosts": [{"name": "/", "limits": {"max-queues": 5.0}}]},
+        ),
+        (
+            {"vhosts": SHOP, "queues": [{"name": "q", "vhost": "shp"}]},
+            "'q' is in the virtual host 'shp'",
+            {"vhosts": [{"name": "shp"}]},
+        ),
+        (
+            {"vhosts": SHOP, "queues": [{"name": "q"}]},
+            "'q' is in the virtual host '/'",
+            {"queues": [{"name": "q", "vhost": "shop"}]},
+        ),
+    ],
+)
+def test_export_that_the_store_would_treat_differently_is_refused_until_it_is_corrected(
+    definitions, problem, correction
+):
+    with pytest.raises(InputError, match=problem):
+        convert(**definitions)
+    convert(**definitions | correction)
+
+
+def test_later_permission_replaces_an_earlier_one():
+    permissions = [{"user": "u", "read": ".*"}, {"user": "u", "read": "^a"}]
+    specs, _ = convert(users=[{"name": "u", "password": "p"}], permissions=permissions)
+    assert [each["read"] for each in specs["user u"]["permissions"]] == ["^a"]
+
+
+def test_skipped_shovel_points_to_the_shovel_resource():
+    _, notes = convert(parameters=[{"component": "shovel", "name": "up", "value": {"src-uri": "amqp://u:secret@a"}}])
+    assert ("kind Shovel" in notes, "secret" in notes) == (True, False)
