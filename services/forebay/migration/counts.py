@@ -31,13 +31,18 @@ class QueueCounts:
     At the end of a run, it also includes the queue's messages that are still saved in files.
     """
     is_counted: bool = True
-    """Whether `left` is known. It may be unknown if the source broker has no statistics for the queue."""
+    """Whether `left` is known. It is not if a client may hold messages that the source broker does not report."""
     in_store: int | None = None
     """Number of messages in the target broker's queue when the migration ends, or None if unknown."""
     discarded: int = 0
     """Number of messages that the target broker's queue has dropped during this migration run.
 
     They either expired or exceeded the queue's length limit.
+    """
+    lost: int = 0
+    """Number of messages that the target broker has deleted during this run, and that may be among the moved ones.
+
+    It omits those of a queue with a dead-letter exchange, and those of a queue into which nothing was moved.
     """
     problem: str = ""
     """Why this queue's messages cannot be moved or were left behind, and how to fix that; otherwise empty."""

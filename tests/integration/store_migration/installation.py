@@ -26,6 +26,11 @@ def acknowledge(self, tags):
     original(self, tags)
 SourceConnection.acknowledge = acknowledge
 """
+SHORT_LAG = """
+from forebay.migration.rabbitmq import migration
+migration.LAG_SECONDS = 2.0
+"""
+"""For a RabbitMQ that reports its statistics twice a second."""
 KILL_BEFORE_SENDING = """
 import os, signal
 from forebay.migration.destination import QueueWriter
@@ -57,7 +62,8 @@ def signal_before_acknowledgement(number: int, signal: str) -> str:
 
 
 class Installation:
-    def __init__(self, rabbit: ManagedRabbitMq, host: str, directory: Path) -> None:
+    def __init__(self, rabbit: ManagedRabbitMq, host: str, directory: Path, patch: str = SHORT_LAG) -> None:
+        self._patch = patch
         self.rabbit = rabbit
         self.host = host
         self.directory = directory
@@ -93,7 +99,9 @@ class Installation:
         return ["forebay", "migrate", "rabbitmq", self.rabbit.url, *own, *options]
 
     async def migrate(self, *options: object, patch: str = "", **environment: str) -> Result:
-        result = await run_command(self.words(*options), ENVIRONMENT | environment, within=240, patch=patch)
+        result = await run_command(
+            self.words(*options), ENVIRONMENT | environment, within=240, patch=self._patch + patch
+        )
         assert PASSWORD not in result.out + result.err
         return result
 
@@ -117,7 +125,9 @@ class Installation:
     async def start(self, *options: object, patch: str = "") -> Forked:
         """Run the command in the background. `report` has its output."""
         words = self.words("--output", "json", *options)
-        return await start_command(words, ENVIRONMENT, self.directory / "migrate.log", patch, self.directory / "out")
+        return await start_command(
+            words, ENVIRONMENT, self.directory / "migrate.log", self._patch + patch, self.directory / "out"
+        )
 
     def report(self) -> dict[str, dict]:
         return self.counts((self.directory / "out").read_text())

@@ -66,6 +66,8 @@ def rabbit(tls):
         settings += [f"{section}.cacertfile = {directory}/ca.crt", f"{section}.verify = verify_peer"]
         settings.append(f"{section}.fail_if_no_peer_cert = true")
     settings.append(f"max_message_size = {MAX_SIZE}")
+    settings.append("deprecated_features.permit.transient_nonexcl_queues = false")  # the default of RabbitMQ 4.3
+    settings.append("deprecated_features.permit.queue_master_locator = false")
     with run_managed_rabbitmq(settings=settings, plugins=["rabbitmq_consistent_hash_exchange"]) as broker:
         yield broker
 
@@ -269,6 +271,99 @@ async def test_a_full_queue_does_not_dead_letter_the_messages_that_wait_for_it(s
         channel.basic_publish("", "full", b"new")
     counts = await site.move("--retry-timeout", "0", status=1)
     assert (*pick(counts["full"], "moved", "left"), await site.stored("dead")) == (1, 1, 0)
+
+
+async def test_messages_stay_while_the_store_would_drop_them(site):
+    site.fill("ring", numbered(4), {"x-max-length": 5})
+    for queue in ("capped", "brief", "unused"):
+        site.fill(queue, numbered(4))
+    await site.import_definitions()
+    limits = {"capped": {"maxLength": 3, "overflow": "DropHead"}, "brief": {"ttl": "1h"}, "unused": {"expires": "1h"}}
+    for queue, fields in limits.items():
+        site.store.policy(queue, f"^{queue}$", virtualHost=site.host, **fields)
+    await site.store.applied()
+    with site.target() as channel:
+        channel.confirm_delivery()
+        for _ in range(3):
+            channel.basic_publish("", "ring", b"new")
+    assert "raise or remove its TTL" in (await site.migrate("--dry-run")).out
+
+    counts = await site.move("--retry-timeout", "0", status=1)
+
+    assert {name: pick(each, "moved", "left", "discarded") for name, each in counts.items()} == {
+        "ring": (2, 2, 0),
+        "capped": (3, 1, 0),
+        "brief": (0, 4, 0),
+        "unused": (0, 4, 0),
+    }
+    site.store.policies.clear()
+    await site.store.applied()
+    with site.target() as channel:
+        assert bodies(channel, "ring") == [b"new"] * 3 + numbered(2)
+    await site.move()
+    with site.target() as channel:
+        assert [bodies(channel, name) for name in ("ring", *limits)] == [numbered(2, 2), *[numbered(4)] * 3]
+
+
+async def test_returned_messages_stay_while_rabbitmq_would_drop_them(site):
+    await site.import_definitions()
+    policies = {
+        "capped": {"max-length": 3},
+        "small": {"max-length-bytes": 250},
+        "quorum": {"max-length-bytes": 250},
+        "brief": {"message-ttl": 10**6},
+    }
+    sent = [body * 100 for body in numbered(4)]
+    with site.target() as channel:
+        channel.confirm_delivery()
+        for queue, definition in policies.items():
+            site.rabbit.call("PUT", "policies", site.host, queue, pattern=f"^{queue}$", definition=definition)
+            channel.queue_declare(queue, durable=True, arguments=QUORUM if queue == "quorum" else {})
+            for body in sent:
+                channel.basic_publish("", queue, body)
+    site.fill("small", [bytes(100)])
+    await eventually(lambda: site.rabbit.call("GET", "queues", site.host, "small").get("message_bytes_ready"))
+    assert "raise or remove its TTL" in (await site.move_back("--dry-run"))["brief"]["problem"]
+
+    counts = await site.move_back("--retry-timeout", "0", status=1)
+
+    assert {name: pick(each, "moved", "left") for name, each in counts.items()} == {
+        "capped": (3, 1),
+        "small": (1, 3),
+        "quorum": (2, 2),
+        "brief": (0, 4),
+    }
+    for queue in policies:
+        site.rabbit.call("DELETE", "policies", site.host, queue)
+    await site.move_back()
+    with site.source() as channel:
+        assert [bodies(channel, name) for name in policies] == [sent, [bytes(100), *sent], sent, sent]
+
+
+async def test_a_move_fails_if_the_store_has_dropped_a_moved_message(site):
+    site.fill("orders", numbered(3), {"x-max-length": 3})
+    await site.import_definitions()
+    following = await site.start("--follow")
+    try:
+        with site.target() as channel:
+            await eventually(lambda: ready(channel, "orders") == 3)
+            channel.confirm_delivery()
+            channel.basic_publish("", "orders", b"new")
+        assert await stopped(following) == 1
+    finally:
+        following.kill()
+    assert pick(site.report()["orders"], "moved", "left", "lost") == (3, 0, 1)
+    assert "has deleted messages during the move" in following.tail()
+
+
+async def test_a_move_fails_while_a_consumer_may_hold_a_message(site):
+    site.fill("orders", [])
+    await site.import_definitions()
+    with site.source() as channel:
+        channel.basic_consume("orders", lambda *_: None)
+        counts = (await site.move(status=1))["orders"]
+    assert (counts["is_counted"], "has consumers" in counts["problem"]) == (False, True)
+    await site.move()
 
 
 async def test_several_virtual_hosts_move_and_one_without_permissions_is_named(site):
@@ -722,10 +817,17 @@ async def test_the_plan_of_a_return_names_exactly_the_queues_that_rabbitmq_refus
         fill_store(site, f"quorum.{name}", QUORUM | {name: value})
     with site.target() as channel:
         channel.exchange_declare("timed", "x-delayed-message", durable=True, arguments={"x-delayed-type": "direct"})
+        channel.confirm_delivery()
+        channel.queue_declare("events", durable=False)
+        channel.basic_publish("", "events", b"event")
         fill_store(site, "bound", {})
         channel.queue_bind("bound", "timed")
     planned = {name: each["problem"] for name, each in (await site.move_back("--dry-run")).items() if each["problem"]}
-    assert planned.keys() == {name for name, each in (await site.move_back(status=1)).items() if each["left"]}
+    refused = {name: each["problem"] for name, each in (await site.move_back(status=1)).items() if each["left"]}
+    assert planned.keys() == refused.keys()
+    assert all("declare it there as a durable queue" in problems["events"] for problems in (planned, refused))
+    site.fill("events", [])
+    assert (await site.move_back("--queue", "*::events"))["events"]["moved"] == 1
     assert "enable its plugin" in planned["bound"]
 
     name = "classic.x-delivery-limit"

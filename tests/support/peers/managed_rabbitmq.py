@@ -1,4 +1,4 @@
-"""A real RabbitMQ 4.2 with its management API and an administrator."""
+"""A real RabbitMQ, by default 4.2, with its management API and an administrator."""
 
 import json
 from base64 import b64encode
@@ -9,7 +9,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import quote
 
-from support.peers.rabbitmq import CONDA_FORGE, RabbitMq, run_rabbitmq
+from support.peers.rabbitmq import CONDA_FORGE, Installation, RabbitMq, run_rabbitmq
 
 USER, PASSWORD = "admin", "s3cret/w@rd"
 EVERYTHING = {"configure": ".*", "write": ".*", "read": ".*"}
@@ -48,8 +48,11 @@ class ManagedRabbitMq:
 
 @contextmanager
 def run_managed_rabbitmq(
-    parent: Path | None = None, settings: Sequence[str] = (), plugins: Sequence[str] = ()
+    parent: Path | None = None,
+    settings: Sequence[str] = (),
+    plugins: Sequence[str] = (),
+    installation: Installation = CONDA_FORGE,
 ) -> Iterator[ManagedRabbitMq]:
     own = [f"default_user = {USER}", f"default_pass = {PASSWORD}"]
-    with run_rabbitmq(CONDA_FORGE, parent, settings=[*own, *settings], plugins=plugins, management=True) as broker:
+    with run_rabbitmq(installation, parent, settings=[*own, *settings], plugins=plugins, management=True) as broker:
         yield ManagedRabbitMq(broker, broker.management_port)

@@ -42,6 +42,11 @@ CONDA_FORGE = Installation(
     CACHE / "rabbitmq/bin",
     "tests/support/peers/scripts/install-rabbitmq.sh",
 )
+CONDA_FORGE_3_13 = Installation(
+    CACHE / "rabbitmq-3.13/lib/rabbitmq/sbin/rabbitmq-server",
+    CACHE / "rabbitmq-3.13/bin",
+    "tests/support/peers/scripts/install-rabbitmq.sh 3.13",
+)
 ONE_SCHEDULER = {"ERL_FLAGS": "+S 1:1 +SDcpu 1:1"}
 """Variables that save CPU time, and keep the broker's processes from overtaking each other on different cores."""
 

@@ -131,7 +131,7 @@ def rabbitmq(
     Run it with --to, start the Store with those manifests, and then run it with --move or --follow. A queue moves once
     it has no consumers in RabbitMQ, and is declared if the Store lacks it. A message leaves RabbitMQ only after the
     Store has confirmed it, so you can repeat the command after any failure. With --move or --follow, the exit status is
-    1 if messages are left in the selected queues, other than in exclusive queues.
+    0 only if the Store has dropped nothing, and the selected queues are known to be empty, apart from exclusive queues.
     """
     if not (dry_run or to or move or follow):
         raise InputError("there is nothing to do", "Add --dry-run, --to DIR, --move or --follow.")
@@ -212,8 +212,8 @@ def to_rabbitmq(
     """Move the waiting messages of a Store back into the same queues of RabbitMQ, with their properties.
 
     A queue moves once it has no consumers in the Store, and is declared if RabbitMQ lacks it. A message leaves the
-    Store only after RabbitMQ has confirmed it, so you can repeat the command after any failure. The exit status is 1 if
-    messages are left.
+    Store only after RabbitMQ has confirmed it, so you can repeat the command after any failure. The exit status is 0
+    only if RabbitMQ has dropped nothing, and no message is left.
     """
     idle_seconds = _idle_seconds(idle_timeout, follow=follow)
 

@@ -58,6 +58,8 @@ def print_counts(queues: Sequence[QueueCounts], target_column: str, target: str)
             echo_line(f"{queue.queue}: {queue.left_text} left: {queue.problem}")
         if queue.discarded:
             echo_line(f"{queue.queue}: {queue.discarded:,} expired in {target}, or exceeded the queue's limit there")
+        elif queue.lost:
+            echo_line(f"{queue.queue}: the queue was deleted in {target} after it had received {queue.lost:,}")
 
 
 def print_columns(heading: str, fields: Sequence[str], counts: Sequence[QueueCounts]) -> None:

@@ -12,8 +12,9 @@ from typing import TypeVar
 from forebay.migration.counts import QueueCounts
 from forebay.migration.destination import TEMPORARY_ERRORS
 from forebay.migration.outages import OutageReporter
+from forebay.migration.rabbitmq import plan
 from forebay.migration.rabbitmq.connection import QueueDownError, QueueError
-from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.migration.rabbitmq.management import Retention, SourceQueue
 from forebay.migration.rabbitmq.provider import Provider
 from forebay.migration.rabbitmq.queue_mover import RETRY_SECONDS, QueueMover, Shared
 from forebay.migration.rabbitmq.survey import Survey
@@ -33,11 +34,16 @@ POLL_SECONDS = 0.2
 LISTING_SECONDS = 2.0
 STATISTICS_SECONDS = 12.0
 """Maximum seconds to wait for RabbitMQ's statistics, which it updates every five seconds by default."""
+LAG_SECONDS = 12.0
+"""Seconds until RabbitMQ's statistics show a change: a queue reports it, and the management plugin collects it."""
 STOP_SECONDS = 10.0
 """Seconds that the message batches in flight get to finish once the migration is asked to stop."""
 UNACKNOWLEDGED = "a client of {source} has not acknowledged them: stop it, and run the command again"
 ARRIVED = "they arrived late, or the run was stopped: run the command again, or use --follow"
 HELD = "they wait for a retry or for their dead-letter target: use --follow until they are due"
+NO_STATISTICS = (
+    "{source} has no statistics that show whether a client holds any: disconnect all clients of the virtual host"
+)
 NO_QUEUE = "{target} has no such queue, and it cannot be declared: {cause}"
 NO_ROUTE = "{target} lacks a binding, or the route of their dead letters or retries, and it cannot be declared: {cause}"
 SAVED = "{count:,} reached {source}'s delivery limit and are saved in {directory}, from where the next run moves them"
@@ -58,6 +64,8 @@ class Migration:
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._target_queues: dict[str, TargetQueue] = {}
         self._first_status: dict[str, TargetQueue] = {}
+        self._retention: dict[str, Retention] = {}
+        """How long each queue of the target broker keeps its messages, as of the last move into it."""
         self._undeclared: set[str] = set()
         """Names of the queues that the migration could not declare, because the target broker refused.
 
@@ -128,39 +136,59 @@ class Migration:
         saved = self._shared.saved
         describe = self._shared.direction.describe
         problems = {name: mover.counts.problem or mover.saved_rejection for name, mover in self._movers.items()}
-        await self._wait_for_statistics()
+        hiding = await self._wait_for_statistics()
         self._target_queues = await self._target.queues(self._movers.keys())
         await survey.measure(self._target_queues)
+        seems_empty = not any(map(survey.ready.get, survey.counts))
+        if seems_empty and any(queue.retention.dead_letters for queue in survey.queues.values()):
+            # A dead letter may have gone from a queue that was not counted yet to one that was.
+            await survey.measure(self._target_queues)
         for name, counts in survey.counts.items():
             ready = survey.ready.get(name)
             held = survey.queues[name].held_messages if name in survey.queues else 0
             if name in survey.queues and ready is not None:
                 counts.left = ready + held + survey.queues[name].messages_unacknowledged
             cause = ARRIVED if ready else HELD if held else describe(UNACKNOWLEDGED) * bool(counts.left)
+            if name in hiding and name in survey.queues and not counts.left:
+                # A consumer can have received a message at any moment since the last statistics.
+                counts.is_counted = survey.queues[name].has_statistics and not survey.consumers.get(name)
+                cause = describe(NO_STATISTICS)
             problem = counts.problem or problems.get(name) or cause
             if count := saved.count(name):
                 counts.left += count
                 problem = "; ".join(filter(None, (problem, describe(SAVED, count=count, directory=saved.directory))))
             counts.problem = problem if counts.may_have_messages else ""
-            if status := self._target_queues.get(name):
-                first = self._first_status.get(name)
-                counts.in_store = status.messages
-                counts.discarded = max(0, status.discarded - (first.discarded if first else 0))
+            self._count_in_target(counts)
 
-    async def _wait_for_statistics(self) -> None:
-        """Wait until the source broker's statistics no longer count this migration's deliveries as unacknowledged.
+    def _count_in_target(self, counts: QueueCounts) -> None:
+        """Record how many messages the target broker's queue has, and how many it has deleted during the run."""
+        name = counts.queue
+        if status := self._target_queues.get(name):
+            first = self._first_status.get(name)
+            counts.in_store = status.messages
+            counts.discarded = max(0, status.discarded - (first.discarded if first else 0))
+            if counts.moved and not self._retention.get(name, Retention()).dead_letters:
+                counts.lost = counts.discarded
+        elif counts.moved and not self._movers[name].queue.is_temporary:
+            counts.lost = counts.moved
 
-        The statistics lag by some seconds. After the wait, any unacknowledged messages that they show belong to other
-        clients. The wait ends after `STATISTICS_SECONDS` at the latest.
+    async def _wait_for_statistics(self) -> set[str]:
+        """Wait until the source broker's statistics are current, and return the queues whose count depends on them.
+
+        The statistics lag by some seconds. After the wait, they show the unacknowledged messages of other clients, and
+        no longer this migration's. The wait ends after `STATISTICS_SECONDS` at the latest.
         """
         survey = self._survey
         clock = self._shared.clock
-        deadline = clock.monotonic() + STATISTICS_SECONDS
+        began = clock.monotonic()
         while True:
+            waited = clock.monotonic() - began
             await survey.list_queues()
+            hiding = await survey.queues_that_may_hide_messages()
             unused = (queue for name, queue in survey.queues.items() if survey.consumers.get(name) == 0)
-            if clock.monotonic() >= deadline or not any(queue.messages_unacknowledged for queue in unused):
-                return
+            is_stale = any(queue.messages_unacknowledged for queue in unused) or (hiding and waited < LAG_SECONDS)
+            if waited >= STATISTICS_SECONDS or not is_stale:
+                return hiding
             await clock.sleep(POLL_SECONDS)
 
     async def _start_movers(self) -> bool:
@@ -223,7 +251,7 @@ class Migration:
             return True
 
         try:
-            if await self._provide(mover):
+            if await self._provide(mover) and await self._would_keep(mover):
                 while await self._retrying(attempt) is False:
                     pass
         except QueueDownError as error:
@@ -247,6 +275,17 @@ class Migration:
             return False
         self._target_queues = dict.fromkeys(declared or (), TargetQueue(0, 0)) | self._target_queues
         return declared is not None
+
+    async def _would_keep(self, mover: QueueMover) -> bool:
+        """Return whether the target broker's queue keeps messages as long as the source's. If not, give it up."""
+        name = mover.counts.queue
+        if retention := await self._retrying(lambda: self._target.retention(mover.queue)):
+            self._retention[name] = retention
+            # Saved messages can outlast their queue, whose settings are then unknown.
+            source = mover.queue.retention if name in self._survey.queues else retention
+            if problem := plan.earlier_loss(source, retention, self._shared.direction):
+                mover.give_up(problem)
+        return not (mover.has_given_up or self._shared.stopping.is_set())
 
     def _reap(self) -> None:
         """Remove the finished tasks, and raise their errors."""

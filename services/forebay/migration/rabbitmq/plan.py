@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from forebay.migration.rabbitmq.connection import BATCH_BYTES
 from forebay.migration.rabbitmq.definitions import RESERVED
 from forebay.migration.rabbitmq.endpoint import FORWARD, Direction
-from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.migration.rabbitmq.management import Retention, SourceQueue
 from forebay.migration.rabbitmq.routes import Routes
 from forebay.migration.rabbitmq.targets import TargetQueue
 
@@ -22,6 +22,7 @@ DEFAULT_DELIVERY_LIMIT = 20
 """The delivery limit of a quorum queue that has none configured. It is the default of RabbitMQ 4."""
 EXCLUSIVE = "an exclusive queue belongs to its connection, and its application declares a new one"
 CONSUMED = "it has consumers in {source}: move them to {target}"
+SOONER = "the queue in {target} would {what} after {milliseconds:,} ms, which is sooner than in {source}: {remedy}"
 
 
 def delivery_limit(queue: SourceQueue) -> float:
@@ -65,9 +66,6 @@ def notice(queue: SourceQueue, direction: Direction = FORWARD) -> str:
     notices = []
     if queue.setting("message-ttl") is not None:
         notices.append("their TTL starts again")
-    is_limited = any(queue.setting(key) is not None for key in ("max-length", "max-length-bytes"))
-    if is_limited and queue.setting("overflow") in (None, "drop-head"):
-        notices.append("at its length limit, they push out messages that {target} has already: switch publishers last")
     if not queue.durable:
         notices.append("the queue is not durable, so a restart of {target} loses them")
     if queue.setting("expires") is not None and not queue.delays_messages:
@@ -107,6 +105,21 @@ def obstacle(
     if _expires_before_its_messages(queue):
         return "their TTL would start again and outlast the queue's x-expires: use --follow until they are due"
     return ""
+
+
+def earlier_loss(source: Retention, target: Retention, direction: Direction) -> str:
+    """Return why the target broker's queue would delete messages sooner than the source's, or "" if it would not."""
+    if _drops_after_ms(target) < _drops_after_ms(source):
+        remedy = "give it a dead-letter exchange" if source.dead_letters else "raise or remove its TTL"
+        return direction.describe(SOONER, what="drop them", milliseconds=target.ttl_ms, remedy=remedy)
+    if (target.expires_ms or math.inf) < (source.expires_ms or math.inf):
+        remedy = "raise or remove its setting expires"
+        return direction.describe(SOONER, what="delete them if unused", milliseconds=target.expires_ms, remedy=remedy)
+    return ""
+
+
+def _drops_after_ms(retention: Retention) -> float:
+    return math.inf if retention.dead_letters or retention.ttl_ms is None else retention.ttl_ms
 
 
 def _expires_before_its_messages(queue: SourceQueue) -> bool:

@@ -11,6 +11,7 @@ import amqp
 from forebay.migration.rabbitmq.connection import BrokerConnection, QueueError
 from forebay.migration.rabbitmq.declarations import Declarations
 from forebay.migration.rabbitmq.endpoint import Endpoint, Listener
+from forebay.migration.rabbitmq.refusals import DECLARE_DURABLE, DECLARE_IT, TRANSIENT_QUEUES
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import BODY, HEADER, METHOD, Method, content_frames, decode_method, method_frame
@@ -110,6 +111,10 @@ class TargetConnection(BrokerConnection):
         if isinstance(error, amqp.PreconditionFailed | amqp.InvalidCommand):
             remedy = ": give the user the tag impersonator" * ("user_id" in error.reply_text)
             return RefusedError(f"RabbitMQ reports {error.reply_text}{remedy}")
+        # RabbitMQ closes the whole connection for this refusal, as it does for a failure of its own.
+        if isinstance(error, amqp.InternalError) and "is deprecated" in error.reply_text:
+            remedy = DECLARE_DURABLE if TRANSIENT_QUEUES in error.reply_text else DECLARE_IT
+            return RefusedError(f"RabbitMQ reports {error.reply_text.splitlines()[0].rstrip('.')}: {remedy}")
         if isinstance(error, amqp.NotFound) and "no exchange" in error.reply_text:
             return UnroutedError(f"RabbitMQ reports {error.reply_text}")
         return super()._explain(error)

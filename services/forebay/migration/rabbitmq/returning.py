@@ -10,8 +10,8 @@ RabbitMQ does not deduplicate resent messages, so the writer avoids attempts who
   would add duplicates.
 - If the queue is full, the writer retries the refused message before it sends any later one. With `reject-publish-dlx`,
   it reports an error instead, because each attempt would dead-letter another copy.
-- A full queue that drops its oldest messages still confirms new ones. To detect such drops in a queue without
-  consumers, its depth is compared with the count in `RabbitMqTarget.expected`.
+- A full queue that drops its oldest messages still confirms new ones, so the writer sends only as many as fit. To
+  detect drops in a queue without consumers, its depth is compared with the count in `RabbitMqTarget.expected`.
 - Nothing is sent if the queue's consumers would lack the permission to republish a migrated message for a retry. See
   `refused_retries`.
 """
@@ -30,11 +30,12 @@ from forebay.migration.rabbitmq.declarations import (
     return_exchange,
     return_route,
 )
-from forebay.migration.rabbitmq.definitions import Permission, read_definitions
-from forebay.migration.rabbitmq.management import ManagementApi, Overview, SourceQueue
+from forebay.migration.rabbitmq.definitions import Definitions, Permission, read_definitions
+from forebay.migration.rabbitmq.management import ManagementApi, Overview, Retention, SourceQueue
 from forebay.migration.rabbitmq.pool import ConnectionPool
 from forebay.migration.rabbitmq.publishing import RefusedError, TargetConnection
 from forebay.migration.rabbitmq.refusals import first_refusal
+from forebay.migration.rabbitmq.room import Room
 from forebay.migration.rabbitmq.survey import Survey
 from forebay.migration.rabbitmq.targets import TargetQueue
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -46,14 +47,16 @@ from forebay.util.qualified_names import qualify
 T = TypeVar("T")
 
 STORE_ARGUMENTS = "x-forebay-"
-FULL = "the queue is full in RabbitMQ: consume there"
+FULL = "the queue is full in RabbitMQ: consume there, or raise its limit"
+NO_SIZE = "the queue has a size limit in RabbitMQ, whose statistics do not show its size yet: wait, or consume there"
+OVERSIZED = "it exceeds the queue's max-length-bytes"
 ALARM = "RabbitMQ has a memory or disk alarm"
 
 
 class RabbitMqTarget:
     """RabbitMQ as the broker that receives migrated messages, accessed through AMQP and the management API."""
 
-    def __init__(self, api: ManagementApi, pool: ConnectionPool[TargetConnection]) -> None:
+    def __init__(self, api: ManagementApi, pool: ConnectionPool[TargetConnection], overview: Overview) -> None:
         self.api = api
         self.expected: dict[str, int] = {}
         """The number of messages that each RabbitMQ queue without consumers should now hold.
@@ -61,6 +64,9 @@ class RabbitMqTarget:
         A lower depth reveals dropped messages, which RabbitMQ itself does not count.
         """
         self._pool = pool
+        self._overview = overview
+        self._listed: dict[str, SourceQueue] = {}
+        self._policies = Definitions()
 
     async def queues(self, counted: Collection[str] = ()) -> dict[str, TargetQueue]:
         """Return the state of all RabbitMQ queues, by name.
@@ -68,9 +74,10 @@ class RabbitMqTarget:
         The counts come from the management API, and can be a few seconds old. For the queues named in `counted`, the
         exact numbers of ready messages and consumers are fetched over AMQP where possible.
         """
+        self._policies = await self.api.policies(self._overview.rabbitmq_version)
+        self._listed = {queue.qualified_name: queue for queue in await self.api.queues()}
         found = {}
-        for queue in await self.api.queues():
-            name = queue.qualified_name
+        for name, queue in self._listed.items():
             depth = Depth(queue.messages_ready, queue.consumers)
             discarded = 0
             if name in counted:
@@ -79,6 +86,14 @@ class RabbitMqTarget:
                     discarded = 0 if depth.consumers else max(0, self.expected.get(name, 0) - depth.ready)
             found[name] = TargetQueue(depth.consumers, depth.ready + queue.messages_unacknowledged, discarded)
         return found
+
+    def counterpart(self, queue: SourceQueue) -> SourceQueue:
+        """Return RabbitMQ's queue of the same name, with its policies. A missing one is described as it is declared."""
+        return self._listed.get(queue.qualified_name, queue).under(self._policies)
+
+    async def retention(self, queue: SourceQueue) -> Retention:
+        """Return how long RabbitMQ's queue of the same name keeps messages."""
+        return self.counterpart(queue).retention
 
     async def exchanges(self) -> set[str]:
         """Return the qualified names of all exchanges."""
@@ -92,7 +107,7 @@ class RabbitMqTarget:
             }
         await self.call(declarations.virtual_host, TargetConnection.declare, declarations)
 
-    async def foresee_refusals(self, survey: Survey, queues: Container[str], overview: Overview) -> None:
+    async def foresee_refusals(self, survey: Survey, queues: Container[str]) -> None:
         """For a dry run, predict which queues could not be moved to RabbitMQ, and record the reasons in `survey`.
 
         A queue cannot be moved if its virtual host is inaccessible, or if RabbitMQ would refuse a declaration that it
@@ -100,7 +115,8 @@ class RabbitMqTarget:
         """
         definitions = read_definitions(await self.api.definitions())
         exchanges = await self.exchanges()
-        exchange_types = {kind.name for kind in overview.exchange_types}
+        exchange_types = {kind.name for kind in self._overview.exchange_types}
+        denied = await self.api.denied_features() if definitions.version >= (3, 13) else set()
         hosts: dict[str, str] = {}
         for name, counts in survey.counts.items():
             if counts.problem or not counts.left:
@@ -110,7 +126,7 @@ class RabbitMqTarget:
                 hosts[queue.vhost] = await self._host_problem(queue.vhost)
             missing = missing_queues(queue, survey.queues, survey.routes, queues)
             declarations = declarations_for(missing, survey.routes, queues, exchanges)
-            counts.problem = hosts[queue.vhost] or first_refusal(declarations, definitions, exchange_types)
+            counts.problem = hosts[queue.vhost] or first_refusal(declarations, definitions, exchange_types, denied)
 
     async def _host_problem(self, virtual_host: str) -> str:
         try:
@@ -160,6 +176,8 @@ class RabbitMqWriter(Writer):
         self._sent: set[int] = set()
         """The sequence numbers of the messages that were sent without an answer, which RabbitMQ may have stored."""
         self._was_full = False
+        self._room: Room | None = None
+        """What the queue holds after the last batch, unless another client has changed it."""
         self._accepted_bytes = 0
         self._accepted_users: set[bytes | None] = {None}
 
@@ -179,7 +197,8 @@ class RabbitMqWriter(Writer):
 
     async def send(self, contents: dict[int, bytes], on_wait: Callable[[str], None]) -> Outcome:
         """Publish serialized messages to the queue in RabbitMQ, in order, and return the outcome."""
-        if self._was_full and self._queue.setting("overflow") == "reject-publish-dlx":
+        queue = self._target.counterpart(self._queue)
+        if self._was_full and queue.setting("overflow") == "reject-publish-dlx":
             raise FailedPreconditionError(f"{FULL}. It has dead-lettered a copy of the message that it refused")
         self._sent &= contents.keys()
         outcome = Outcome(repeated=set(self._sent))
@@ -191,14 +210,51 @@ class RabbitMqWriter(Writer):
             await self._check_retries(set(map(exchange_of, messages.values())))
             for message in messages.values():
                 self._choose_exchange(message)
-            for part in self._parts(messages):
+            fitting, problem = await self._fitting(queue, messages, outcome)
+            for part in self._parts(queue, fitting):
                 await self._send_part(part, outcome)
                 if outcome.problem:
                     break
+            outcome.problem = outcome.problem or problem
         except UnreachableError as error:
             outcome.problem = error.message
             outcome.is_target_down = True
         return outcome
+
+    async def _fitting(
+        self, queue: SourceQueue, messages: dict[int, pb.Message], outcome: Outcome
+    ) -> tuple[dict[int, pb.Message], str]:
+        """Return the first messages that fit within the queue's limits, and why the others must wait.
+
+        A message that can never fit is recorded in `outcome`.
+        """
+        if queue.setting("max-length") is None and queue.setting("max-length-bytes") is None:
+            return messages, ""
+        if not (room := await self._measure(queue)):
+            return {}, NO_SIZE
+        self._room = room if queue.setting("max-length-bytes") is not None else None
+        fitting = {}
+        for number, message in messages.items():
+            if not room.could_hold(message):
+                outcome.rejected[number] = OVERSIZED
+            elif room.take(message):
+                fitting[number] = message
+            else:
+                self._room = None  # Its size is only an upper bound.
+                return fitting, FULL
+        return fitting, ""
+
+    async def _measure(self, queue: SourceQueue) -> Room | None:
+        """Return what the queue holds now, or None if its size matters and is unknown. AMQP reports only the count."""
+        ready = (await self._target.call(queue.vhost, TargetConnection.depth, queue.name)).ready
+        if not ready or queue.setting("max-length-bytes") is None:
+            return Room(queue, ready)
+        if self._room and self._room.messages == ready:
+            return Room(queue, ready, self._room.size_bytes)
+        reported = await self._target.api.ready_messages(queue)
+        if reported.messages_ready != ready or reported.message_bytes_ready is None:
+            return None
+        return Room(queue, ready, reported.message_bytes_ready)
 
     async def _check_retries(self, exchanges: set[str]) -> None:
         if new := exchanges - self._replaceable:
@@ -211,13 +267,13 @@ class RabbitMqWriter(Writer):
         has_copies = b"CC" in message.amqp_properties and "CC" in Properties.of(message).headers()
         message.exchange = "" if is_addressed and not has_copies else self._exchange
 
-    def _parts(self, messages: dict[int, pb.Message]) -> Iterator[dict[int, pb.Message]]:
+    def _parts(self, queue: SourceQueue, messages: dict[int, pb.Message]) -> Iterator[dict[int, pb.Message]]:
         """Split messages into batches, putting each message that RabbitMQ may refuse into a batch of its own.
 
         RabbitMQ closes the channel if it refuses a message's size or user ID, which would lose the confirms of the
         other messages in the same batch. A full queue refuses a message with a nack instead, and sending stops there.
         """
-        may_be_full = self._queue.setting("overflow") not in (None, "drop-head")
+        may_be_full = queue.setting("overflow") not in (None, "drop-head")
         part: dict[int, pb.Message] = {}
         for number, message in messages.items():
             if may_be_full or len(message.body) > self._accepted_bytes or _user(message) not in self._accepted_users:

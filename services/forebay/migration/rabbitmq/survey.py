@@ -50,7 +50,11 @@ class Survey:
         definitions: Definitions,
         selection: Selection,
         direction: Direction,
+        *,
+        is_exact: bool,
     ) -> None:
+        self.is_exact = is_exact
+        """Whether the management API reports current counts, as a Store does. RabbitMQ's are some seconds old."""
         self.queues: dict[str, SourceQueue] = {}
         """All queues, also those that are not selected, by qualified name."""
         self.counts: dict[str, QueueCounts] = {}
@@ -68,7 +72,12 @@ class Survey:
 
     async def list_queues(self) -> None:
         """Reload `queues` from the management API."""
-        self.queues = {queue.qualified_name: queue for queue in await self._api.queues()}
+        self.queues = {
+            queue.qualified_name: queue
+            if "effective_policy_definition" in queue.model_fields_set
+            else queue.under(self.routes.definitions)
+            for queue in await self._api.queues()
+        }
         self._has_current_routes = False
 
     async def update_routes(self) -> None:
@@ -125,12 +134,28 @@ class Survey:
             notice = plan.notice(queue, self._direction)
             counts = self.counts.setdefault(name, QueueCounts(name, before=left, notice=notice))
             counts.left = left
-            counts.is_counted = queue.has_statistics or name not in problems
+            counts.is_counted = queue.has_statistics or queue.exclusive or name in self.ready
             obstacle = plan.obstacle(queue, self.routes, self.consumers, target, self._direction)
             counts.problem = problems.get(name) or obstacle
             if self.ready.get(name) and not counts.problem:
                 movable.append(name)
         return movable
+
+    async def queues_that_may_hide_messages(self) -> set[str]:
+        """Return the selected queues that can have messages which only RabbitMQ's statistics reveal.
+
+        AMQP counts only ready messages, and any connected client can hold others unacknowledged. Call this while the
+        migration has no connection of its own.
+        """
+        if self.is_exact:
+            return set()
+        used_hosts = await self._api.hosts_with_clients()
+        return {
+            name
+            for name, queue in self.queues.items()
+            if self.selection.includes(name) and not queue.exclusive
+            if queue.vhost in used_hosts or queue.may_hold_messages or name not in self.ready
+        }
 
     def unused_queues(self) -> set[str]:
         """Return the names of the source queues that are empty and expire when unused, as with `x-expires`.

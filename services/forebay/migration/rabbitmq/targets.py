@@ -1,14 +1,16 @@
 """Defines `Target`, the interface to the broker that receives migrated messages, and implements it for a Store."""
 
 from collections.abc import Collection
+from datetime import timedelta
 from typing import NamedTuple, Protocol
 
+from forebay.api.quantities import parse_duration
 from forebay.client.store.client import Store
 from forebay.migration.destination import TEMPORARY_ERRORS, QueueWriter, Writer
 from forebay.migration.rabbitmq.connection import QueueError
 from forebay.migration.rabbitmq.declarations import Declarations
-from forebay.migration.rabbitmq.management import SourceQueue
-from forebay.runtime.errors import ServiceError
+from forebay.migration.rabbitmq.management import Retention, SourceQueue
+from forebay.runtime.errors import NotFoundError, PermissionDeniedError, ServiceError
 from forebay.util.qualified_names import qualify
 from forebay.util.queue_depth import total_messages
 
@@ -41,6 +43,10 @@ class Target(Protocol):
         """
         ...
 
+    async def retention(self, queue: SourceQueue) -> Retention | None:
+        """Return how long the target broker's queue of the same name keeps messages, or None if that is unknown."""
+        ...
+
     async def exchanges(self) -> set[str]:
         """Return the names of all exchanges."""
         ...
@@ -68,6 +74,22 @@ class StoreTarget:
             )
             for queue in await self._store.queues()
         }
+
+    async def retention(self, queue: SourceQueue) -> Retention | None:
+        """Return how long the Store's queue of the same name keeps messages.
+
+        Return None if the Store lacks the queue or denies access to it. It then refuses the messages too.
+        """
+        try:
+            status = (await self._store.queue(queue.qualified_name)).status
+        except NotFoundError, PermissionDeniedError:
+            return None
+        settings = {setting.name: setting.value for setting in status.settings}
+        ttl_ms, expires_ms = (
+            parse_duration(settings[name]) // timedelta(milliseconds=1) if name in settings else None
+            for name in ("ttl", "expires")
+        )
+        return Retention(ttl_ms, expires_ms, "deadLetter.exchange" in settings)
 
     async def exchanges(self) -> set[str]:
         """Return the qualified names of all exchanges."""

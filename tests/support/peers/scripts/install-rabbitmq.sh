@@ -1,5 +1,6 @@
 #!/bin/bash
-# Installs RabbitMQ 4.2 from conda-forge into the cache. Needs no root.
+# Installs RabbitMQ 4.2 from conda-forge into the cache, or the version in the argument beside it. Needs no root.
 set -euo pipefail
 . "$(dirname "$0")/../../../cluster/lib.sh"
-[ -x "$CACHE/rabbitmq/bin/rabbitmq-server" ] || conda_create "$CACHE/rabbitmq" rabbitmq-server=4.2
+prefix=$CACHE/rabbitmq${1:+-$1}
+[ -x "$prefix/bin/rabbitmq-server" ] || conda_create "$prefix" "rabbitmq-server=${1:-4.2}"

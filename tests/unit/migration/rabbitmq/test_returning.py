@@ -3,7 +3,8 @@
 import pytest
 
 from forebay.migration.rabbitmq.connection import Depth
-from forebay.migration.rabbitmq.management import SourceQueue
+from forebay.migration.rabbitmq.definitions import Definitions
+from forebay.migration.rabbitmq.management import Overview, SourceQueue
 from forebay.migration.rabbitmq.returning import RabbitMqTarget
 from forebay.pb.store.v1 import store_pb2 as pb
 
@@ -18,6 +19,12 @@ class FakeRabbitMq:
 
     async def queues(self):
         return [QUEUE]
+
+    async def policies(self, _version):
+        return Definitions()
+
+    def drop(self):
+        self._depth = self._depth._replace(ready=self._depth.ready - 1)
 
     async def borrow(self, _host):
         return self
@@ -35,12 +42,15 @@ class FakeRabbitMq:
         return [True] * len(messages)
 
 
-@pytest.mark.parametrize(("consumers", "discarded"), [(0, 2), (1, 0)])
-async def test_messages_that_a_length_limit_drops_are_counted_unless_a_consumer_may_have_them(consumers, discarded):
+@pytest.mark.parametrize(("consumers", "discarded"), [(0, 1), (1, 0)])
+async def test_only_what_fits_is_sent_and_a_later_drop_is_counted_unless_a_consumer_may_have_it(consumers, discarded):
     rabbit = FakeRabbitMq(consumers)
-    target = RabbitMqTarget(rabbit, rabbit)
-    writer = target.writer(QUEUE)
+    target = RabbitMqTarget(rabbit, rabbit, Overview(cluster_name="rabbit"))
+    await target.queues()
+    writer = target.writer(SourceQueue(name="jobs", vhost="/"))
     message = pb.Message(exchange="", address="jobs", amqp_properties=bytes(2))
     await writer.check()
-    await writer.send(dict.fromkeys(writer.number(4), message.SerializeToString()), print)
-    assert (await target.queues({"jobs"}))["jobs"] == (consumers, 5, discarded)
+    outcome = await writer.send(dict.fromkeys(writer.number(4), message.SerializeToString()), print)
+    assert (outcome.stored, "is full" in outcome.problem) == ([1, 2], True)
+    rabbit.drop()
+    assert (await target.queues({"jobs"}))["jobs"] == (consumers, 4, discarded)
