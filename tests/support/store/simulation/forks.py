@@ -134,8 +134,10 @@ class ForkedHistory(Schedule):
         await world.until(lambda: node.process and node.process.pod.volume.is_open)
         await asyncio.sleep(self.random.uniform(0, 10))
         await self._heal()
-        await world.until(lambda: node.process and (node.process.pod.volume.verified or node.process.hub))
-        await self._heal()
+        while not (
+            node.process.pod.volume.verified or node.process.hub
+        ):  # Its dead process may still count as in sync.
+            await self._settle()
         assert has_retained(node, ABANDONED), "the leftover data was not retained"
         assert faults or world.primary is primary, "the leftover volume has deposed the primary"
         assert ABANDONED not in await world.contents(UNCONSUMED), "the abandoned history has returned"
