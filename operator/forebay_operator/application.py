@@ -19,7 +19,7 @@ from forebay_operator.errors import KubeError, LeadershipLostError
 from forebay_operator.handlers import watch
 from forebay_operator.health import API_SERVER, HealthServer, Heartbeat, warn_until_answered
 from forebay_operator.kube import Kind, KubeClient, connect
-from forebay_operator.kube.continuity import wait_for_discontinuity
+from forebay_operator.kube.continuity import Continuity
 from forebay_operator.kube.index import ALL_NAMESPACES
 from forebay_operator.kube.kinds import RESOURCES
 from forebay_operator.leadership import leadership
@@ -63,6 +63,7 @@ class Application:
         self._reconciler = Reconciler(context)
         self._child_statuses = context.child_statuses
         self._index = context.index
+        self._continuity = Continuity(kube)
         self._secret_watch = context.secret_watch
         self.registry.register(RunCollector(self._reconciler.compactions.counts))
         self.registry.register(BackupCollector(self._reconciler.backups.health))
@@ -113,10 +114,11 @@ class Application:
         while True:
             changed.clear()
             self._index.doubt()
+            self._continuity = Continuity(self._kube)
             scope = None if self._settings.watches_cluster else namespaces.accessible
             work = [watch(scope, self._handle_event, heartbeat.beat, kinds.watched), self._watch_secrets()]
             if scope is None or scope:
-                work.append(wait_for_discontinuity(self._kube, scope[0] if scope else ALL_NAMESPACES))
+                work.append(self._continuity.wait_for_break(scope[0] if scope else ALL_NAMESPACES))
             await until(changed, *work)
 
     async def _watch_secrets(self) -> None:
@@ -143,6 +145,7 @@ class Application:
         return f"missing CRDs: {', '.join(missing)}; install the chart's CRDs" if missing else ""
 
     def _handle_event(self, kind: Kind, body: dict[str, Any], deleted: bool) -> None:
+        self._continuity.handle_event(kind, body)
         self._reconciler.handle_event(kind, body, deleted=deleted)
         if self._settings.manages(body["metadata"]["namespace"]):
             self._readiness.handle_event(body, deleted=deleted)

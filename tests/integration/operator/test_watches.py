@@ -42,27 +42,25 @@ async def test_operator_waits_for_missing_crds_at_startup(cluster: OperatorNames
 @pytest.mark.long("two outages in real time")
 async def test_operator_sees_new_resources_after_etcd_is_restored(cluster: OperatorNamespace, apiserver, tmp_path):
     async def is_reconciled(name: str) -> None:
-        await cluster.apply(resource("Spill", name, url="redis://redis.example"))
+        spill = resource("Spill", name, url="redis://redis.example")
+        await in_thread(apiserver.admin.apply, spill, namespace=cluster.namespace)
 
         async def has_status() -> bool:
-            return "status" in await cluster.client.get("Spill", cluster.namespace, name)
+            return "conditions" in (await cluster.client.get("Spill", cluster.namespace, name)).get("status", {})
 
         await eventually(has_status, within=60, every=0.2)
 
-    def back_up() -> None:
-        with apiserver.etcd_files() as files:
-            shutil.copytree(files, tmp_path / "backup")
-
-    def restore() -> None:
-        with apiserver.etcd_files() as files:
-            shutil.rmtree(files)
-            shutil.copytree(tmp_path / "backup", files)
-
     await is_reconciled("first")
-    await in_thread(back_up)
+    with apiserver.etcd_files() as files:
+        shutil.copytree(files, tmp_path / "backup")
     await in_thread(etcd.write_entries, apiserver.etcd_urls[0], [{"key": "eA==", "value": "eA=="}] * 1000)
     await is_reconciled("lost")
-    await in_thread(restore)
+    # A starting API server refuses requests for a moment, which would restart the watches by chance.
+    cluster.operator.running.freeze()
+    with apiserver.etcd_files() as files:
+        shutil.rmtree(files)
+        shutil.copytree(tmp_path / "backup", files)
+    cluster.operator.running.thaw()
     await is_reconciled("late")
     assert cluster.operator.alive
 
@@ -91,7 +89,7 @@ async def test_a_deleted_namespace_is_reported_once_and_reconciled_again_when_it
         await in_thread(admin.apply, resource("Spill", name, url="redis://redis.example"), namespace=namespace)
 
         async def has_status() -> bool:
-            return "status" in await cluster.client.get("Spill", namespace, name)
+            return "conditions" in (await cluster.client.get("Spill", namespace, name)).get("status", {})
 
         await eventually(has_status, within=90, every=0.1)
 
