@@ -210,7 +210,7 @@ class MqttRecipient(_message.Message):
     def __init__(self, client_id: _Optional[str] = ..., user: _Optional[str] = ..., device: _Optional[str] = ..., session: _Optional[str] = ..., qos: _Optional[int] = ..., retain: _Optional[bool] = ..., identifiers: _Optional[_Iterable[int]] = ..., packet_id: _Optional[int] = ...) -> None: ...
 
 class Death(_message.Message):
-    __slots__ = ("queue", "reason", "count", "first_ms", "last_ms", "address", "original_ttl_ms", "exchange", "refused_by", "copies", "first")
+    __slots__ = ("queue", "reason", "count", "first_ms", "last_ms", "address", "original_ttl_ms", "exchange", "refused_by", "copies", "first", "error", "consumer")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
@@ -222,6 +222,8 @@ class Death(_message.Message):
     REFUSED_BY_FIELD_NUMBER: _ClassVar[int]
     COPIES_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    CONSUMER_FIELD_NUMBER: _ClassVar[int]
     queue: str
     reason: DeathReason
     count: int
@@ -233,7 +235,9 @@ class Death(_message.Message):
     refused_by: _containers.RepeatedScalarFieldContainer[str]
     copies: _containers.RepeatedScalarFieldContainer[str]
     first: Death
-    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ..., refused_by: _Optional[_Iterable[str]] = ..., copies: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[Death, _Mapping]] = ...) -> None: ...
+    error: str
+    consumer: str
+    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., count: _Optional[int] = ..., first_ms: _Optional[int] = ..., last_ms: _Optional[int] = ..., address: _Optional[str] = ..., original_ttl_ms: _Optional[int] = ..., exchange: _Optional[str] = ..., refused_by: _Optional[_Iterable[str]] = ..., copies: _Optional[_Iterable[str]] = ..., first: _Optional[_Union[Death, _Mapping]] = ..., error: _Optional[str] = ..., consumer: _Optional[str] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
     __slots__ = ("publisher", "first", "messages", "origin", "owner", "acquire", "isolate_faults", "forwarding", "keep_key_order", "held_keys", "migration")
@@ -452,20 +456,22 @@ class JobReport(_message.Message):
     def __init__(self, incarnation: _Optional[str] = ..., reservation_ms: _Optional[int] = ..., resumed: _Optional[_Iterable[int]] = ..., lost: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class Settlement(_message.Message):
-    __slots__ = ("first", "count", "disposition", "delay_ms", "already_counted", "timed_out")
+    __slots__ = ("first", "count", "disposition", "delay_ms", "already_counted", "timed_out", "error")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     DISPOSITION_FIELD_NUMBER: _ClassVar[int]
     DELAY_MS_FIELD_NUMBER: _ClassVar[int]
     ALREADY_COUNTED_FIELD_NUMBER: _ClassVar[int]
     TIMED_OUT_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     disposition: Disposition
     delay_ms: int
     already_counted: bool
     timed_out: bool
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., delay_ms: _Optional[int] = ..., already_counted: _Optional[bool] = ..., timed_out: _Optional[bool] = ...) -> None: ...
+    error: str
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., disposition: _Optional[_Union[Disposition, str]] = ..., delay_ms: _Optional[int] = ..., already_counted: _Optional[bool] = ..., timed_out: _Optional[bool] = ..., error: _Optional[str] = ...) -> None: ...
 
 class ConsumeResponse(_message.Message):
     __slots__ = ("deliveries", "settled", "active", "deferred", "credit_bytes", "requeue_mode", "notice", "job_rules", "job_report")
@@ -508,18 +514,22 @@ class Settled(_message.Message):
     def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ...) -> None: ...
 
 class Delivery(_message.Message):
-    __slots__ = ("number", "deliveries", "position", "message", "expires_in_ms")
+    __slots__ = ("number", "deliveries", "position", "message", "expires_in_ms", "error", "consumer")
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_IN_MS_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    CONSUMER_FIELD_NUMBER: _ClassVar[int]
     number: int
     deliveries: int
     position: int
     message: Message
     expires_in_ms: int
-    def __init__(self, number: _Optional[int] = ..., deliveries: _Optional[int] = ..., position: _Optional[int] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., expires_in_ms: _Optional[int] = ...) -> None: ...
+    error: str
+    consumer: str
+    def __init__(self, number: _Optional[int] = ..., deliveries: _Optional[int] = ..., position: _Optional[int] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., expires_in_ms: _Optional[int] = ..., error: _Optional[str] = ..., consumer: _Optional[str] = ...) -> None: ...
 
 class GetRequest(_message.Message):
     __slots__ = ("queue", "count", "max_response_bytes")
@@ -540,22 +550,44 @@ class GetResponse(_message.Message):
     def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., left: _Optional[int] = ...) -> None: ...
 
 class BrowseRequest(_message.Message):
-    __slots__ = ("queue", "position", "count")
+    __slots__ = ("queue", "position", "count", "summarize")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
+    SUMMARIZE_FIELD_NUMBER: _ClassVar[int]
     queue: str
     position: int
     count: int
-    def __init__(self, queue: _Optional[str] = ..., position: _Optional[int] = ..., count: _Optional[int] = ...) -> None: ...
+    summarize: bool
+    def __init__(self, queue: _Optional[str] = ..., position: _Optional[int] = ..., count: _Optional[int] = ..., summarize: _Optional[bool] = ...) -> None: ...
 
 class BrowseResponse(_message.Message):
-    __slots__ = ("deliveries", "next")
+    __slots__ = ("deliveries", "next", "groups")
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    GROUPS_FIELD_NUMBER: _ClassVar[int]
     deliveries: _containers.RepeatedCompositeFieldContainer[Delivery]
     next: int
-    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., next: _Optional[int] = ...) -> None: ...
+    groups: _containers.RepeatedCompositeFieldContainer[ErrorGroup]
+    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., next: _Optional[int] = ..., groups: _Optional[_Iterable[_Union[ErrorGroup, _Mapping]]] = ...) -> None: ...
+
+class ErrorGroup(_message.Message):
+    __slots__ = ("queue", "reason", "error", "count", "position", "message_id", "consumer")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
+    CONSUMER_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    reason: DeathReason
+    error: str
+    count: int
+    position: int
+    message_id: str
+    consumer: str
+    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., error: _Optional[str] = ..., count: _Optional[int] = ..., position: _Optional[int] = ..., message_id: _Optional[str] = ..., consumer: _Optional[str] = ...) -> None: ...
 
 class PurgeRequest(_message.Message):
     __slots__ = ("queue",)
