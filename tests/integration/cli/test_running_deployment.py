@@ -164,6 +164,16 @@ async def test_apply_sends_the_files_to_all_services(deployment):
     assert {name: peer["uid"] for name, peer in peers.items()} == uids
 
 
+async def test_apply_reaches_the_running_services_while_another_is_down(deployment):
+    down = f"127.0.0.1:{free_port()}"
+    addresses = ("--address", down, "--address", f"127.0.0.1:{deployment.port}")
+    deployment.rewrite("peerfeeds.yaml", "window: 7", "window: 9")
+    result = await forebay("apply", "-f", deployment.files, "--data", deployment.data, *addresses)
+    assert (result.status, "1 service did not get the files" in result.err, down in result.err) == (1, True, True)
+    assert {peer["window"] for peer in (await deployment.peers()).values()} == {9}
+    deployment.rewrite("peerfeeds.yaml", "window: 9", "window: 7")
+
+
 async def test_sighup_applies_changed_manifests(deployment):
     deployment.rewrite("peerfeeds.yaml", "window: 7", "window: 8")
     deployment.running.process.send(signal.SIGHUP)

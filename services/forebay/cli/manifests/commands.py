@@ -74,7 +74,8 @@ def apply(
     detached: its messages are retained, and are served again if it is added back.
 
     After a restart, a service again reads the files that it was started with. If the data directory exists, the UIDs of
-    new resources are recorded there. The exit status is 1 if a resource was not applied.
+    new resources are recorded there. A service that is down is skipped. The exit status is 1 in that case, or if a
+    resource was not applied.
     """
     from forebay.cli.async_runner import run_loop
     from forebay.cli.manifests.apply import ApplyMode, apply_files
