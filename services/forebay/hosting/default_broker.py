@@ -20,6 +20,7 @@ from forebay.api.secrets import read_secret
 from forebay.api.uids import UIDS_FILE, read_uids, resource_key
 from forebay.api.v1alpha1 import Resource, Store
 from forebay.hosting.addresses import connect_address, join_host_port
+from forebay.hosting.data_directories import siblings
 from forebay.hosting.host_options import HostOptions
 from forebay.hosting.ports import STOP_OTHER, bind_error
 from forebay.runtime.network.address import Address
@@ -171,12 +172,18 @@ class DefaultBroker:
         """Raise `InputError` if the data directory belongs to a Store that was started from manifest files.
 
         The user has probably forgotten the `-f` option. The built-in default configuration lacks that Store's queues,
-        so starting with it would take them out of service.
+        so starting with it would take them out of service. A Store with another name would be replaced by an empty one.
         """
-        data = self._hosting.data
+        data, directory = self._hosting.data, self._hosting.directory(self._store)
+        if not directory.exists() and (found := siblings(directory)):
+            raise InputError(
+                f"{data} holds the Store {found[0].name.partition('.')[2]}, but the default broker is called "
+                f"{self._store.metadata.name}, and would start empty",
+                "Specify that Store's manifests with -f, or start an empty broker with --data DIR.",
+            )
         own = set(map(resource_key, self.manifests.resources))
         others = sorted(key for key in read_uids(data / UIDS_FILE) if key.startswith("Store") and key not in own)
-        if others and self._hosting.directory(self._store).exists():
+        if others and directory.exists():
             kind, _, name = others[0].split("/")
             raise InputError(
                 f"{data} holds a Store that was configured by manifests, such as {kind} {name}",

@@ -108,3 +108,9 @@ def test_notes_explain_the_grpc_login_and_a_small_volume(tmp_path, monkeypatch):
     notes = " ".join(DefaultBroker(HostOptions(tmp_path, insecure=True), "0.0.0.0", {}, LOGIN).notes())
     for expected in ("0.0.0.0: grpc, amqp", "need the login too", "percent-encoded", "less than 128 MiB"):
         assert expected in notes
+
+
+def test_data_of_a_store_with_another_name_is_refused(tmp_path):
+    (tmp_path / "store" / "default.shop").mkdir(parents=True)
+    with pytest.raises(InputError, match="holds the Store shop, but the default broker is called main"):
+        DefaultBroker(HostOptions(tmp_path), "127.0.0.1", {}, LOGIN).check_data()
