@@ -18,6 +18,7 @@ HEADERS = {
     "Cross-Origin-Resource-Policy": "same-origin",
     "Cache-Control": "no-store",
 }
+MAX_FORM_BYTES = 4 * 1024 * 1024
 SIGN_IN = "Open the console with the URL that the command printed or saved. Its token changes at every start.\n"
 
 

@@ -30,6 +30,12 @@ class Download(NamedTuple):
     content: bytes
 
 
+class Caution(str):
+    """A confirmation text that is shown as a warning, because the action has not done all that the user may expect."""
+
+    __slots__ = ()
+
+
 Outcome = str | Sequence[Section] | Download
 """The result of an action: a confirmation text, page sections to show below the form, or a file to download."""
 
@@ -48,6 +54,10 @@ class Action:
     """A function that returns the initial values of the form's fields for an item."""
     destructive: bool = False
     """Whether the user must confirm the action by typing the item's name."""
+    subject: Callable[[Call], Awaitable[Section]] | None = None
+    """A function that describes what the form would act on, if that is not the item itself."""
+    removes_item: bool = False
+    """Whether the item disappears soon afterward, so that the confirmation belongs on its service's page."""
     read_only: bool = False
     """Whether the action changes nothing, and so runs on a GET request."""
     offered: Callable[[Item], bool] = lambda _: True

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import structlog
 from aiohttp import web
 
-from forebay.console.guard import HEADERS, Guard
+from forebay.console.guard import HEADERS, MAX_FORM_BYTES, Guard
 from forebay.runtime.closing import Closing
 from forebay.runtime.errors import AddressError
 from forebay.runtime.monitoring.http_runner import HttpRunner
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from forebay.console.site import ConsoleSite
     from forebay.console.source import Source
 
-MAX_FORM_BYTES = 4 * 1024 * 1024
 LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 nothing is bound here
 
 log = structlog.stdlib.get_logger(__name__)

@@ -14,6 +14,7 @@ from forebay.api.serialization import dump_manifests
 from forebay.console import pages
 from forebay.console.formats import redact
 from forebay.console.forms import Form
+from forebay.console.guard import MAX_FORM_BYTES
 from forebay.console.kind import Action, Call, Download, Outcome
 from forebay.console.kinds import KINDS
 from forebay.console.metrics import DEFAULT_SPAN, SPANS
@@ -31,6 +32,8 @@ T = TypeVar("T")
 QUERY_TIMEOUT = 5.0
 ACTION_TIMEOUT = 30.0
 MAX_NOTICES = 100
+NOTICE_SECONDS = 30.0
+"""Seconds for which a confirmation is shown. Later, somebody else may have undone the action."""
 UNKNOWN_OUTCOME = "The action may or may not have taken effect: check before you repeat it."
 
 log = structlog.stdlib.get_logger(__name__)
@@ -44,8 +47,9 @@ class ConsoleSite:
         self._assets = load_assets()
         self._templates = make_environment()
         self._templates.globals |= {"assets": self._assets, "installation": source.title, "csrf": csrf_token}
-        self._notices: dict[str, str] = {}
-        """The confirmation messages of recent user actions, keyed by a random ID.
+        self._templates.globals["max_form_bytes"] = MAX_FORM_BYTES
+        self._notices: dict[str, tuple[float, str]] = {}
+        """The confirmation messages of recent user actions, each with its time, keyed by a random ID.
 
         The URL of the page that shows a message contains only the ID. A crafted link therefore cannot make the console
         show arbitrary text.
@@ -110,11 +114,12 @@ class ConsoleSite:
         elif is_post:
             outcome = await self._perform(item, action, values)
         if isinstance(outcome, str):
-            raise web.HTTPSeeOther(await self._confirm(item, outcome))
+            raise web.HTTPSeeOther(await self._confirm(item, action, outcome))
         if isinstance(outcome, Download):
             headers = {"Content-Disposition": f'attachment; filename="{outcome.name}"'}
             return web.Response(body=outcome.content, content_type="application/octet-stream", headers=headers)
-        form = {"item": item, "kind": KINDS[item.ref.kind], "action": action, "values": values}
+        form: dict[str, Any] = {"item": item, "kind": KINDS[item.ref.kind], "action": action, "values": values}
+        form["subject"] = action.subject and await self._call(item, action.subject, values, read_only=True)
         if isinstance(outcome, Problem):
             status = HTTPStatus.FORBIDDEN if outcome.reason == DENIED else HTTPStatus.BAD_REQUEST
             return self._render(request, snapshot, "action", status, error=outcome, sections=[], **form)
@@ -154,13 +159,13 @@ class ConsoleSite:
         except ForebayError as error:
             return describe(item.service, error)
 
-    async def _confirm(self, item: Item, notice: str) -> str:
+    async def _confirm(self, item: Item, action: Action, notice: str) -> str:
         """Store an action's confirmation text, and return the URL of the page that shows it."""
         if watcher := self._monitor.watchers.get(item.service):
             await watcher.refresh()
         key = secrets.token_hex(6)
-        self._notices = dict([*self._notices.items(), (key, notice)][-MAX_NOTICES:])
-        exists = item.ref in (await self._monitor.snapshot()).items
+        self._notices = dict([*self._notices.items(), (key, (time.monotonic(), notice))][-MAX_NOTICES:])
+        exists = not action.removes_item and item.ref in (await self._monitor.snapshot()).items
         return item_url(item.ref if exists else item.service, notice=key)
 
     def _render(
@@ -172,6 +177,7 @@ class ConsoleSite:
             merged = {key: str(value) for key, value in (query | dict(changes)).items() if value != ""}
             return str(request.rel_url.with_query(merged))
 
+        since, notice = self._notices.get(request.query.get("notice", ""), (0.0, ""))
         text = self._templates.get_template(f"{name}.html").render(
             snapshot=snapshot,
             loading=self._monitor.is_loading,
@@ -179,7 +185,7 @@ class ConsoleSite:
             path=request.path,
             query=query,
             url_with=url_with,
-            notice=self._notices.get(request.query.get("notice", "")),
+            notice=notice if time.monotonic() < since + NOTICE_SECONDS else "",
             **content,
         )
         return web.Response(text=text, status=status, content_type="text/html")

@@ -1,5 +1,6 @@
 """The parts that pages consist of, and the searching, sorting and paging of tables."""
 
+import hashlib
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -91,6 +92,14 @@ class Table:
     def key(self) -> str:
         """The prefix of the URL query parameters that search, sort and page this table."""
         return self.title.lower().replace(" ", "-")
+
+    def row_id(self, row: Sequence[Cell]) -> str:
+        """Return an HTML ID for a row whose last cell is a link to an action, or "" for any other row.
+
+        With it, an update moves the row instead of refilling it, so that a focused link keeps its target.
+        """
+        link = row[-1]
+        return f"{self.key}-{hashlib.sha256(link.url.encode()).hexdigest()[:16]}" if isinstance(link, Link) else ""
 
     def page(self, query: Mapping[str, str]) -> TablePage:
         """Return the visible page of this table, after searching and sorting as the URL's `query` says.

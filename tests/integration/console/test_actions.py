@@ -5,7 +5,7 @@ import pytest
 from forebay.client.store.client import Store
 from forebay.client.store.publisher import Publisher
 from forebay.console.forms import Form
-from forebay.console.kind import Call
+from forebay.console.kind import Call, Caution
 from forebay.console.kinds import messages
 from forebay.console.model import Item
 from forebay.console.session import Session
@@ -61,8 +61,31 @@ async def test_failed_replays_do_not_use_up_the_delivery_limit(call, store):
 async def test_the_message_that_ends_a_replay_does_not_count_as_delivered(call, store):
     await dead_letter(store, b"a", "jobs")
     await store.publish("dead", b"other")
-    assert await messages.replay(call) == "Replayed: 1."
+    assert await messages.replay(call) == "Replayed: 1. Remaining: 1, because the next message is not a dead letter."
     assert await contents(store, "dead") == [(b"other", 0)]
+
+
+async def test_replay_that_reaches_a_limit_says_how_many_remain(call, store, monkeypatch):
+    for body in (b"a", b"b", b"c"):
+        await dead_letter(store, body, "jobs")
+    monkeypatch.setattr(messages, "MAX_REPLAY", 1)
+    notice = await messages.replay(call)
+    assert isinstance(notice, Caution)
+    assert notice.startswith("Replayed: 1. Remaining: 2, because one replay takes at most")
+
+
+async def test_replay_names_a_consumer_that_holds_the_dead_letters(call, store):
+    await dead_letter(store, b"a", "jobs")
+    async with store.consume("dead") as consumer:
+        await consumer.read()
+        with pytest.raises(ForebayError, match="a consumer is reading dead"):
+            await messages.replay(call)
+
+
+async def test_dead_letters_of_a_removed_queue_are_replayed_to_another(call, store):
+    await dead_letter(store, b"a", "unbound")
+    assert await messages.replay(call._replace(form=Form({"to": "jobs"}))) == "Replayed: 1."
+    assert await contents(store, "jobs") == [(b"a", 0)]
 
 
 async def test_a_restart_during_a_replay_duplicates_nothing(server, call, store, monkeypatch):

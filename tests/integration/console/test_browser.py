@@ -1,6 +1,7 @@
 """The console of one `forebay up` with every kind of resource, in Chromium."""
 
 import re
+from contextlib import AsyncExitStack
 
 import pytest
 import pytest_asyncio
@@ -175,6 +176,54 @@ async def test_publish_form_keeps_its_input_after_an_error(page):
     await expect(page.get_by_label("Body", exact=True)).to_have_value("\nkeep me")
 
 
+async def test_form_keeps_its_input_if_the_console_would_refuse_it(page, installation, store):
+    await page.goto("/r/StoreQueue/default/tenant-0010/publish")
+    body = page.get_by_label("Body", exact=True)
+    await body.evaluate("field => field.value = '%'.repeat(1_500_000)")
+    await button(page, "Publish").click()
+    await expect(page.locator("#offline")).to_contain_text(
+        "Nothing was sent. The form is larger than the limit of 4 MiB"
+    )
+    await body.fill("keep me")
+    await page.context.clear_cookies()  # A restart also ends the session, and replaces the form's token.
+    await page.locator("[name=csrf]").evaluate("field => field.value = 'outdated'")
+    await button(page, "Publish").click()
+    await expect(page.locator("#offline")).to_contain_text("Nothing was sent. Open the console with the URL")
+    await page.request.get(installation.url)
+    await button(page, "Publish").click()
+    await expect(page.locator("#notice")).to_contain_text("confirmed")
+    assert [each.message.body for each in await store.get("tenant-0010", 9)] == [b"keep me"]
+
+
+async def test_focused_link_closes_its_own_connection_after_a_row_has_gone(page, installation):
+    async with AsyncExitStack() as stack:
+        consumers = []
+        for _ in range(3):
+            client = await stack.enter_async_context(Store.connect(installation.address("main")))
+            consumers.append(await stack.enter_async_context(client.consume("tenant-0011")))
+        await page.goto("/r/Store/default/main")
+        rows = page.locator("#table-connections tbody tr")
+        await expect(rows).to_have_count(3)
+        peers = await rows.locator("th").all_inner_texts()
+        close = rows.nth(1).get_by_role("link", name="Close")
+        await rows.nth(1).locator("th").scroll_into_view_if_needed()
+        await expect(close).to_be_in_viewport(ratio=1)
+        await close.focus()
+        connected = [each.peer for each in (await client.queue("tenant-0011")).consumers]
+        await consumers[connected.index(peers[0])].close()
+        await expect(rows).to_have_count(2)
+        await page.keyboard.press("Enter")
+        await expect(page.locator("main dl")).to_contain_text(peers[1])
+
+
+async def test_page_says_that_a_selection_pauses_its_updates(page):
+    await page.goto("/r/StoreQueue/default/orders")
+    await page.locator("h1").select_text()
+    await expect(page.locator("#selected")).to_be_visible()
+    await page.evaluate("getSelection().empty()")
+    await expect(page.locator("#selected")).to_be_hidden()
+
+
 async def test_purge_requires_typing_the_queue_name_to_confirm(page, store):
     await store.publish("tenant-0002", b"x")
     await page.goto("/r/StoreQueue/default/tenant-0002")
@@ -203,7 +252,7 @@ async def test_console_replay_requeues_dead_letters_and_leaves_other_messages(pa
     await store.publish("rejects", b"not a dead letter")
     await page.goto("/r/StoreQueue/default/rejects")
     await act(page, "Replay dead letters")
-    await expect(page.locator("#notice")).to_have_text("Replayed: 2.")
+    await expect(page.locator("#notice.warning")).to_contain_text("Replayed: 2. Remaining: 1")
     replayed = [(each.message.body, dict(each.message.headers)) for each in await store.get("jobs", 9)]
     assert replayed == [(b"one", {"a": "b"}), (b"two", {"a": "b"})]
     assert [each.message.body for each in await store.get("rejects", 9)] == [b"not a dead letter"]
@@ -250,6 +299,9 @@ async def test_detached_data_is_reattached_or_purged(page, installation, store):
     await page.goto("/r/DetachedData")
     await link(page, "tenant-0005").click()
     await expect(tile(page, "Messages")).to_have_text("1")
+    await act(page, "Reattach", target="tenant-0oo6")
+    await expect(page.locator("#notice.warning")).to_contain_text("tenant-0oo6 does not exist")
+    await page.locator("#table-detached-data").get_by_role("link", name=re.compile("tenant-0(oo6|005)")).click()
     await act(page, "Reattach", target="tenant-0006")
     await expect(page.locator("#notice")).to_contain_text("tenant-0006 now serves")
     assert [each.message.body for each in await store.get("tenant-0006")] == [b"kept"]

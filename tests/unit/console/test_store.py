@@ -1,5 +1,8 @@
 """How the console shows the status of a Store and its queues."""
 
+import pika
+
+from forebay.console.kinds import messages
 from forebay.console.kinds.queue import queue_item
 from forebay.console.kinds.store import usage
 from forebay.console.source import Ref
@@ -24,3 +27,10 @@ def test_usage_includes_the_indexes_and_the_resident_memory():
 def test_replicas_alarm_is_shown_as_a_failure():
     [problem] = status_problems(STORE, GetStatusResponse(degradations=[{"reason": "ReplicasAlarm"}]))
     assert problem.health is Health.FAILED
+
+
+def test_browsed_message_shows_its_amqp_properties():
+    properties = pika.BasicProperties(type="order", app_id="till", timestamp=86_400)
+    delivery = pb.Delivery(message=pb.Message(amqp_properties=b"".join(properties.encode())))
+    facts = messages._message(Ref("StoreQueue", "default", "orders"), delivery).facts
+    assert (facts["Type"], facts["App ID"], facts["Timestamp"]) == ("order", "till", "1970-01-02 00:00:00 UTC")

@@ -2,7 +2,7 @@
 
 from forebay.client.lifecycle import LifecycleClient
 from forebay.console.forms import Field
-from forebay.console.kind import Action, Call, Kind
+from forebay.console.kind import Action, Call, Caution, Kind
 from forebay.console.metrics import Metric
 from forebay.console.model import Item
 from forebay.console.session import Session
@@ -10,7 +10,10 @@ from forebay.console.source import SEPARATOR
 from forebay.console.widgets import Cell, Code
 from forebay.runtime.monitoring.status_page import Health
 
-TARGET = Field("target", "Queue or peer", "Default: the former name. It must hold no messages.")
+TARGET = Field("target", "Queue or peer", "Default: the former name.")
+SWAP = Field(
+    "swap", "Swap", "Like --swap: detach the messages that the target holds in exchange.", choices=("no", "yes")
+)
 
 
 async def observe_detached(session: Session) -> list[Item]:
@@ -38,9 +41,14 @@ def facts(item: Item) -> dict[str, Cell]:
 async def reattach(call: Call) -> str:
     """Give the kept messages of a removed queue or peer to the queue or peer that the form names."""
     target = call.form.text(TARGET)
-    response = await call.session.client(LifecycleClient).reattach(_data_id(call.item), target)
+    swap = call.form.text(SWAP) == "yes"
+    response = await call.session.client(LifecycleClient).reattach(_data_id(call.item), target, swap=swap)
     subject = f"{response.data.kind} {target or response.data.name}"
-    return f"{subject} now serves the data." if response.attached else f"{subject} adopts the data when it is applied."
+    if response.attached:
+        return f"{subject} now serves the data."
+    return Caution(
+        f"{subject} does not exist. It adopts the data when it is applied. If you have mistyped it, reattach again."
+    )
 
 
 async def purge(call: Call) -> str:
@@ -60,7 +68,14 @@ DETACHED = Kind(
     owners=("Store", "Outfeed"),
     facts=facts,
     actions=(
-        Action("reattach", "Reattach", reattach, "Attach this data to a queue or peer. Nothing is deleted.", [TARGET]),
+        Action(
+            "reattach",
+            "Reattach",
+            reattach,
+            "Attach this data to a queue or peer. Nothing is deleted.",
+            [TARGET, SWAP],
+            removes_item=True,
+        ),
         Action("purge", "Purge", purge, "Delete this data permanently.", destructive=True),
     ),
     in_topology=False,

@@ -21,6 +21,7 @@ from forebay.console.kinds.messages import (
     COUNT,
     POSITION,
     PUBLISH_FIELDS,
+    TO_QUEUE,
     browse,
     download,
     publish,
@@ -199,7 +200,7 @@ QUEUE = Kind(
             replay,
             "Return the dead letters at the head of this queue to the queues that dead-lettered them. Each is "
             "removed here once it is confirmed. The replay stops at the first message that is not a dead letter.",
-            [COUNT],
+            [COUNT, TO_QUEUE],
         ),
         Action(
             "purge",

@@ -3,12 +3,13 @@
 import json
 
 from forebay.client.store.client import Store
+from forebay.client.store.tables import CONNECTION_COLUMNS, connection_row
 from forebay.console.forms import Field, input_text
 from forebay.console.kind import Action, Call
 from forebay.console.kinds.messages import queue_name
 from forebay.console.source import ConsoleError, Ref
 from forebay.console.urls import item_url
-from forebay.console.widgets import Cell, Link
+from forebay.console.widgets import Cell, Facts, Link
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.util.qualified_names import DEFAULT_HOST
 
@@ -68,6 +69,16 @@ async def close_connections(call: Call) -> str:
     store = call.session.client(Store)
     closed = await store.close_connections(form.text(CONNECTION), user=form.name(USER), reason=form.text(REASON))
     return f"Closed connections: {closed:,}."
+
+
+async def describe_connection(call: Call) -> Facts:
+    """Return the details of the connection that the form names, so that the user sees what is about to be closed."""
+    name = call.form.text(CONNECTION)
+    async for connection in call.session.client(Store).connections():
+        if name in (connection.id, connection.peer):
+            cells = zip(CONNECTION_COLUMNS, connection_row(connection), strict=True)
+            return Facts("Connection", {column.lstrip(">"): value for column, value in cells})
+    return Facts("Connection", {"State": "It is not open." if name else "None is selected."})
 
 
 def repair_link(store: Ref, entry: object) -> Cell:
@@ -135,6 +146,7 @@ REPAIR_ACTIONS = (
         close_connections,
         "Its unacknowledged messages are requeued, and its exclusive queues are erased. The client may connect again.",
         [CONNECTION, USER, REASON],
+        subject=describe_connection,
         destructive=True,
         offered=lambda _: False,
     ),

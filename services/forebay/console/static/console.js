@@ -77,9 +77,32 @@
   document.addEventListener("submit", (event) => {
     if (event.target.dataset.filter) event.preventDefault();
     if (event.target.method !== "post") return;
+    event.preventDefault();
     // A double click must not publish twice.
-    if (event.target.ariaBusy) event.preventDefault();
-    event.target.ariaBusy = "true";
+    if (!event.target.ariaBusy) post(event.target);
+  });
+
+  // Checks first that the console would accept the form, because an error page would lose what was typed.
+  async function post(form) {
+    form.ariaBusy = "true";
+    const limit = Number(document.body.dataset.maxFormBytes);
+    const isTooLarge = String(new URLSearchParams(new FormData(form))).length > limit;
+    const { page, problem } = isTooLarge
+      ? { problem: `The form is larger than the limit of ${limit / 2 ** 20} MiB. Use the command line.` }
+      : await fetchPage();
+    if (!page) {
+      form.ariaBusy = null;
+      showOffline(`Nothing was sent. ${problem}`);
+      byId("offline").scrollIntoView();
+      return;
+    }
+    // The user may have signed in again in another tab.
+    form.elements.csrf.value = page.querySelector("[name=csrf]")?.value ?? form.elements.csrf.value;
+    form.submit();
+  }
+
+  document.addEventListener("selectionchange", () => {
+    byId("selected").hidden = !(isLive && String(getSelection()));
   });
 
   window.addEventListener("pageshow", () => {
