@@ -12,9 +12,8 @@ from forebay.testing import TemporaryServices
 @pytest.fixture(scope="session")
 def services() -> Iterator[TemporaryServices]:
     with TemporaryServices(Path(__file__).with_name("forebay.yaml")) as services:
-        for prefix, kind in {"STORE": "Store", "ROUTER": "Router", "CONDUIT": "ConduitNode"}.items():
-            os.environ[f"{prefix}_ADDRESS"] = services.address_of(kind)
-        import messaging  # It reads the variables, so nothing may import it earlier.
+        os.environ["STORE_ADDRESS"] = services.address_of("Store")
+        import shop  # It reads the variable, so nothing may import it earlier.
 
-        with messaging.store, messaging.router, messaging.conduit:
+        with shop.store:
             yield services

@@ -4,5 +4,4 @@ import shop
 from flask import Flask
 
 app = Flask(__name__)
-app.post("/orders/<item>")(shop.place_order)
-app.get("/prices/<item>")(shop.get_price)
+app.put("/orders/<order>/<item>")(shop.place_order)

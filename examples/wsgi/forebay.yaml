@@ -1,4 +1,4 @@
-# The services of a Flask or Django shop. The guide is docs/guides/web.md.
+# The Store of a Flask or Django shop. The guide is docs/guides/web.md.
 apiVersion: forebay.dev/v1alpha1
 kind: Store
 metadata:
@@ -11,15 +11,13 @@ metadata:
   name: orders
 spec:
   storeRef: {name: shop}
+  deduplicationWindow: 1h
+  deliveryLimit: 3
+  deadLetter: {address: orders-failed}
 ---
 apiVersion: forebay.dev/v1alpha1
-kind: Router
+kind: StoreQueue
 metadata:
-  name: shop
-spec: {}
----
-apiVersion: forebay.dev/v1alpha1
-kind: ConduitNode
-metadata:
-  name: shop
-spec: {}
+  name: orders-failed
+spec:
+  storeRef: {name: shop}

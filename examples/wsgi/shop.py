@@ -1,15 +1,17 @@
-"""What the views of both frameworks do."""
+"""What the views of both frameworks do. Importing this module makes no call, so Gunicorn can fork after that."""
 
 import json
+import os
 
-from messaging import searches, store, thread
+from forebay.client import ALL_ERRORS
+from forebay.client.sync import SyncStore
+
+store = SyncStore(os.environ.get("STORE_ADDRESS", "127.0.0.1:7672"), timeout=5)
 
 
-def place_order(item: str) -> dict[str, str]:
-    store.publish("orders", json.dumps({"item": item}))
-    return {"queued": item}
-
-
-def get_price(item: str) -> dict[str, int]:
-    searches().publish([item.encode()])
-    return {"cents": int(thread().request("prices", "quote", item.encode(), timeout=5).body)}
+def place_order(order: str, item: str) -> tuple[dict[str, str], int]:
+    try:
+        store.publish("orders", json.dumps({"item": item}), message_id=order)
+    except ALL_ERRORS:
+        return {"error": "the order may not have been placed: send the same request again"}, 503
+    return {"queued": item}, 202

@@ -1,8 +1,9 @@
-"""Tests the shop against real, temporary services. Run it with `pytest`."""
+"""Tests the shop against a real, temporary Store. Run it with `pytest`."""
 
 from types import ModuleType
 
 import pytest
+from worker import ship
 
 from forebay.testing import TemporaryServices
 
@@ -15,14 +16,14 @@ def shop(services: TemporaryServices) -> ModuleType:
     return shop
 
 
-def test_an_order_is_queued(shop: ModuleType, services: TemporaryServices) -> None:
-    assert shop.place_order("anchor") == {"queued": "anchor"}
-    assert [order.message.body for order in services.store().get("orders")] == [b'{"item": "anchor"}']
+def test_a_repeated_request_places_one_order(shop: ModuleType, services: TemporaryServices) -> None:
+    for _ in range(2):
+        assert shop.place_order("1042", "anchor") == ({"queued": "anchor"}, 202)
+    assert [order.message.body for order in services.store().get("orders", 9)] == [b'{"item": "anchor"}']
 
 
-def test_a_price_comes_from_the_other_program(shop: ModuleType, services: TemporaryServices) -> None:
-    with services.router() as prices, services.conduit() as conduit:
-        prices.thread("prices", lambda thread, request: thread.reply(request, "price", b"600"))
-        searches = conduit.attach().subscribe("/searches")
-        assert shop.get_price("anchor") == {"cents": 600}
-        assert searches.receive(timeout=60).samples == [b"anchor"]
+def test_an_order_that_cannot_be_shipped_is_kept(shop: ModuleType, services: TemporaryServices) -> None:
+    store = services.store()
+    with store.worker("orders", ship), store.consume("orders-failed") as failed:
+        shop.place_order("1043", "sail")
+        assert failed.receive(timeout=60).message_id == "1043"

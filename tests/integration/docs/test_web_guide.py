@@ -11,7 +11,6 @@ from contextlib import contextmanager, suppress
 import aiohttp
 import pytest
 
-from forebay.client.router import RouterClient
 from forebay.testing import TemporaryServices
 from forebay.testing.manifests import resource
 from support.common.environment import CHECKOUT
@@ -33,7 +32,8 @@ def directory(tmp_path):
 
 @contextmanager
 def run_python(services, directory, *arguments, **variables):
-    secrets = {variable: str(services.secret(kind)) for variable, kind in KINDS.items()}
+    kinds = {} if "STORE_ADDRESS" in variables else KINDS
+    secrets = {variable: str(services.secret(kind)) for variable, kind in kinds.items()}
     environment = os.environ | secrets | variables
     with (directory / "log").open("ab") as log:
         command = [sys.executable, *arguments]
@@ -171,30 +171,24 @@ async def test_recipe_serves_from_forked_workers_across_a_reload(app, tmp_path):
         TemporaryServices(WSGI_EXAMPLE / "forebay.yaml") as services,
         aiohttp.ClientSession(f"http://127.0.0.1:{port}", headers={"Connection": "close"}) as session,
     ):
-        variables = {name.replace("SECRET", "ADDRESS"): services.address_of(kind) for name, kind in KINDS.items()}
-        variables["HOME"] = str(tmp_path)  # for Gunicorn's control socket
+        variables = {"STORE_ADDRESS": services.address_of("Store"), "HOME": str(tmp_path)}  # for Gunicorn's socket
         with (
-            run_python(services, directory, "prices.py", **variables),
+            run_python(services, directory, "worker.py", **variables),
             run_python(services, directory, *gunicorn, **variables) as web,
         ):
-            browser, conduit = Browser(session), services.conduit()
-            await eventually(lambda: has_thread(services, "prices"))
-            await browser.until("/orders/anchor", (200, {"queued": "anchor"}), "POST")
+            browser, store = Browser(session), services.store()
+            await browser.until("/orders/0/oar", (202, {"queued": "oar"}), "PUT")
             for _ in range(2):
-                prices = await asyncio.gather(*(browser.call("/prices/oar") for _ in range(20)))
-                assert prices == [(200, {"cents": 300})] * 20
-                assert 1 <= conduit.node().publishers <= 2 * 4
+                replies = await asyncio.gather(*(browser.call(f"/orders/{n}/oar", "PUT") for n in range(20)))
+                assert replies == [(202, {"queued": "oar"})] * 20
                 web.send_signal(signal.SIGHUP)  # It replaces the workers.
-                await eventually(lambda: conduit.node().publishers == 0)
+            await eventually(lambda: store.queue("orders").status.counters.acked == 20)
+            assert store.queue("orders").status.counters.duplicates >= 21
+            await asyncio.to_thread(services.stop)
+            assert (await browser.call("/orders/20/oar", "PUT"))[0] == 503
             web.terminate()
             assert await asyncio.to_thread(web.wait) == 0
-        assert services.store().queue("orders").status.ready == 1
     assert "Traceback" not in (directory / "log").read_text()
-
-
-async def has_thread(services, name):
-    async with RouterClient.connect(services.address_of("Router")) as router:
-        return [thread async for thread in router.threads(name)]
 
 
 async def test_health_check_fails_if_the_worker_has_no_queue(directory):
