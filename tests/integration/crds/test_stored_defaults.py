@@ -12,7 +12,7 @@ from integration.crds.admission import admission
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.releases import commit_of
-from support.common.risky_manifests import manifest, queue
+from support.common.risky_manifests import backup, manifest, queue
 from support.kube.access import program
 from support.kube.apiserver import install_crds
 
@@ -22,6 +22,7 @@ FORMER_DEFAULTS = {
     "storequeues": {"overflow": "DropHead", "alwaysPersistent": False},
     "stores": {"minInSyncReplicas": 1, "mqtt.keepRefusedMessages": False},
     "spills": {"durability": "everysec", "managed.storage": "8GiB"},
+    "scheduledbackups": {"exclusive": False},
 }
 MANIFESTS = [
     queue("omitted", maxLength=5),
@@ -33,6 +34,10 @@ MANIFESTS = [
     manifest("Spill", "omitted", managed={}),
     manifest("Spill", "stated", managed={"storage": "8GiB"}, durability="everysec"),
     manifest("Spill", "other", managed={"storage": "9GiB"}, durability="always"),
+    *(
+        backup(**spec) | {"metadata": {"name": name}}
+        for name, spec in {"omitted": {}, "stated": {"exclusive": False}, "other": {"exclusive": True}}.items()
+    ),
 ]
 
 
