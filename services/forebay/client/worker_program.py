@@ -50,6 +50,7 @@ def run_worker(
     settings: ConsumeSettings | None = None,
     strict_order: bool = False,
     ack_frees_key: bool = False,
+    share_exception_messages: bool = False,
 ) -> None:
     """Run a handler on a queue until SIGTERM or Ctrl-C. Call it from the main thread, outside any event loop.
 
@@ -73,6 +74,7 @@ def run_worker(
         settings: Buffer and retry settings.
         strict_order: Retry a failed job before the later ones, instead of after a growing delay. See `Store.worker`.
         ack_frees_key: Start the next job of an ordering key as soon as a handler calls `ack` or `reject`.
+        share_exception_messages: Add an exception's message to the error of a failed job. See `Store.worker`.
 
     Raises:
         ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
@@ -103,6 +105,7 @@ def run_worker(
         shutdown_timeout=shutdown_timeout,
         strict_order=strict_order,
         ack_frees_key=ack_frees_key,
+        share_exception_messages=share_exception_messages,
     )
     with _stopped_by_signals(worker):
         error = _run_on_own_loop(store, worker) if is_async(handler) else _run_in_background(store, worker)

@@ -11,6 +11,7 @@ class OneMessage:
     """A fake consumer that delivers one message, and records what is settled until it is closed."""
 
     def __init__(self, deliveries=0, mode=pb.REQUEUE_MODE_UNSPECIFIED):
+        self._start = pb.ConsumeStart(queue="jobs")
         self._stream = SimpleNamespace(requeue_mode=mode)
         self._deliveries = ()
         self._earlier_deliveries = deliveries

@@ -67,5 +67,5 @@ class SteppedWorker:
         return [run for run in self.runs if not run.settled]
 
     def finish(self, name: str, *, has_failed: bool = False) -> None:
-        next(run for run in self.running if run.body == name.encode())._complete(has_failed=has_failed)
+        next(run for run in self.running if run.body == name.encode())._complete("failed" if has_failed else "")
         self.send()

@@ -6,7 +6,9 @@ from datetime import UTC, datetime
 from typing import Any
 
 from forebay.cli.output import enum_name
+from forebay.client.store.tables import reason_name
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.failures import latest_failure
 from forebay.util.printable import printable_line
 
 PREVIEW_LENGTH = 60
@@ -33,7 +35,12 @@ def plain_delivery(delivery: pb.Delivery) -> dict[str, Any]:
         "publisher": message.publisher,
         "number": message.number,
         **_plain_properties(message),
+        **_plain_error(delivery),
     }
+
+
+def _plain_error(source: pb.Delivery | pb.Death) -> dict[str, str]:
+    return {"error": source.error, "consumer": source.consumer} if source.error else {}
 
 
 def _plain_properties(message: pb.Message) -> dict[str, Any]:
@@ -73,6 +80,7 @@ def _plain_death(death: pb.Death) -> dict[str, Any]:
         "address": death.address,
         **({"exchange": death.exchange} if death.HasField("exchange") else {}),
         "original_ttl": death.original_ttl_ms / 1000 if death.HasField("original_ttl_ms") else None,
+        **_plain_error(death),
     }
 
 
@@ -88,6 +96,17 @@ def delivery_row(delivery: pb.Delivery) -> tuple[object, ...]:
         len(message.body),
         body_preview(message.body),
     )
+
+
+def browsed_table(deliveries: Sequence[pb.Delivery], queue: str) -> tuple[Sequence[str], list[tuple[object, ...]]]:
+    """Return the columns and rows for browsed messages of `queue`. If any has failed, they say where and why."""
+    failures = [latest_failure(delivery, queue) for delivery in deliveries]
+    rows = list(map(delivery_row, deliveries))
+    if not any(failures):
+        return COLUMNS, rows
+    cells = ((each.queue, reason_name(each.reason), each.error) if each else ("", "", "") for each in failures)
+    columns = (*COLUMNS[:-1], "failed in", "reason", "error", COLUMNS[-1])
+    return columns, [(*row[:-1], *failure, row[-1]) for row, failure in zip(rows, cells, strict=True)]
 
 
 def body_preview(body: bytes) -> str:

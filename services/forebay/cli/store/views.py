@@ -1,20 +1,22 @@
 """Implements the `forebay store` commands that inspect, read and purge queues."""
 
 import shlex
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from forebay.cli.options import Output
 from forebay.cli.output import enum_name, message_to_dict, print_json, print_listing, print_table
 from forebay.cli.store.login import connect
-from forebay.cli.store.messages import COLUMNS, delivery_row, plain_delivery, unabridged_table
+from forebay.cli.store.messages import browsed_table, plain_delivery, unabridged_table
 from forebay.cli.terminal import echo, echo_line
 from forebay.client import QueueStatus
 from forebay.client.store.tables import (
     BLOCKED_KEY_COLUMNS,
+    ERROR_COLUMNS,
     USAGE_COLUMNS,
     blocked_key_row,
+    error_row,
     features,
     is_resource,
     queue_origin,
@@ -186,7 +188,7 @@ async def get_messages(queue: str, count: int, address: str, tls: Path | None, o
     async with connect(address, tls) as store:
         deliveries = await store.get(queue, count)
     if output is Output.JSON:
-        print_deliveries(deliveries, output)
+        print_json([plain_delivery(delivery) for delivery in deliveries])
     else:
         echo("\n".join(unabridged_table(deliveries)))
 
@@ -201,15 +203,22 @@ async def browse_messages(
             deliveries.append(delivery)
             if len(deliveries) == limit:
                 break
-    print_deliveries(deliveries, output)
-
-
-def print_deliveries(deliveries: Sequence[pb.Delivery], output: Output) -> None:
-    """Print deliveries as a table or as JSON."""
     if output is Output.JSON:
         print_json([plain_delivery(delivery) for delivery in deliveries])
     else:
-        print_table("", COLUMNS, map(delivery_row, deliveries))
+        print_table("", *browsed_table(deliveries, queue))
+
+
+async def show_errors(queue: str, address: str, tls: Path | None, output: Output) -> None:
+    """Print a queue's dead letters and failed messages, grouped by their latest error."""
+    async with connect(address, tls) as store:
+        groups = await store.errors(queue)
+    if output is Output.JSON:
+        print_json([message_to_dict(group) for group in groups])
+    elif groups:
+        print_listing([column.lower() for column in ERROR_COLUMNS], map(error_row, groups))
+    else:
+        echo_line(f"{queue} has no dead letters, and no messages with an error")
 
 
 async def purge_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:

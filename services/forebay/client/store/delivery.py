@@ -1,11 +1,13 @@
 """Defines `Delivery`, a received message, and the buffer that batches acks, requeues and rejections."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from typing import Protocol
 from weakref import WeakSet
 
 from forebay.client.errors import ClientError, SettledError
 from forebay.client.inbox import Inbox
+from forebay.client.store.error_texts import as_error
 from forebay.client.store.messages import MqttProperties, as_delay_ms, exchange_of, make_reply, read_mqtt_properties
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import Body, Seconds
@@ -24,10 +26,10 @@ class Settlements(Protocol):
     def ack(self, number: int) -> None:
         """Record the acknowledgement of the delivery with this number."""
 
-    def requeue(self, number: int, delay_ms: int = 0) -> None:
+    def requeue(self, number: int, delay_ms: int = 0, error: str = "") -> None:
         """Record that the delivery with this number was requeued."""
 
-    def reject(self, number: int) -> None:
+    def reject(self, number: int, error: str = "") -> None:
         """Record that the delivery with this number was rejected."""
 
 
@@ -83,10 +85,10 @@ class SettlementBuffer:
         self._requeued: list[int] = []
         self._rejected: list[int] = []
         self._released: list[int] = []
-        self._delayed_requeues: list[pb.Settlement] = []
-        """The buffered requeues that have a delay, or report a timeout.
+        self._detailed: list[pb.Settlement] = []
+        """The buffered requeues and rejections that have a delay or an error, or report a timeout.
 
-        Each is sent as a separate entry, whereas ordinary requeues of consecutive deliveries are merged into a range.
+        Each is sent as a separate entry, whereas other settlements of consecutive deliveries are merged into a range.
         """
         self.buffered = 0
         """Number of acks, requeues, rejections and releases that have not been put into a request yet."""
@@ -116,11 +118,13 @@ class SettlementBuffer:
         self._acked.append(number)
         self._count()
 
-    def requeue(self, number: int, delay_ms: int = 0) -> None:
+    def requeue(self, number: int, delay_ms: int = 0, error: str = "") -> None:
         """Buffer a request to put the delivery `number` back into its queue, optionally after a delay."""
-        if delay_ms:
-            requeue = pb.Settlement(first=number, count=1, disposition=pb.DISPOSITION_REQUEUE, delay_ms=delay_ms)
-            self._delayed_requeues.append(requeue)
+        if delay_ms or error:
+            requeue = pb.Settlement(
+                first=number, count=1, disposition=pb.DISPOSITION_REQUEUE, delay_ms=delay_ms, error=error
+            )
+            self._detailed.append(requeue)
         else:
             self._requeued.append(number)
         self._count()
@@ -128,12 +132,15 @@ class SettlementBuffer:
     def time_out(self, number: int) -> None:
         """Buffer the requeue of a job that has exceeded the queue's `ackTimeout`."""
         requeue = pb.Settlement(first=number, count=1, disposition=pb.DISPOSITION_REQUEUE, timed_out=True)
-        self._delayed_requeues.append(requeue)
+        self._detailed.append(requeue)
         self._count()
 
-    def reject(self, number: int) -> None:
+    def reject(self, number: int, error: str = "") -> None:
         """Buffer a rejection."""
-        self._rejected.append(number)
+        if error:
+            self._detailed.append(pb.Settlement(first=number, count=1, disposition=pb.DISPOSITION_REJECT, error=error))
+        else:
+            self._rejected.append(number)
         self._count()
 
     def release(self, number: int) -> None:
@@ -256,9 +263,9 @@ class SettlementBuffer:
             for first, count in consecutive_runs(numbers) if numbers else ():
                 request.settlements.add(first=first, count=count, disposition=disposition)
             numbers.clear()
-        if self._delayed_requeues:
-            request.settlements.extend(self._delayed_requeues)
-            self._delayed_requeues.clear()
+        if self._detailed:
+            request.settlements.extend(self._detailed)
+            self._detailed.clear()
         self.buffered = self._credit = self._credit_bytes = 0
         return request
 
@@ -457,43 +464,50 @@ class Delivery:
         """
         self._settled().ack(self._delivery.number)
 
-    def requeue(self, *, delay: Seconds | None = None) -> None:
+    def requeue(self, *, delay: Seconds | None = None, error: str = "") -> None:
         """Return the message to its original position. The delivery counts toward the delivery limit.
 
         Args:
             delay: Seconds until it is delivered again, also after a restart or failover; at most 10 years. With None
                 or 0, the queue's redelivery delay or the consumer's `backoff` applies.
+            error: Why the message failed. It replaces an earlier error, and everyone who may read the message can see
+                it. The first 1024 bytes are kept.
 
         Raises:
             ArgumentError: The delay is out of range. The message stays unsettled.
             SettledError: It is already settled, or the consumer uses `no_ack`.
         """
         delay_ms = as_delay_ms(delay)
-        self._settled().requeue(self._delivery.number, delay_ms)
+        error = as_error(error)
+        self._settled().requeue(self._delivery.number, delay_ms, error)
 
-    def reject(self) -> None:
+    def reject(self, *, error: str = "") -> None:
         """Dead-letter the message, or drop it if the queue has no dead-letter target.
+
+        Args:
+            error: Why the message failed, as in `requeue`.
 
         Raises:
             SettledError: It is already settled, or the consumer uses `no_ack`.
         """
-        self._settled().reject(self._delivery.number)
+        error = as_error(error)
+        self._settled().reject(self._delivery.number, error)
 
     def _finish(self) -> None:
         """Tell the `Worker`, if there is one, that its handler has finished with this delivery."""
         if self._job:
             self._job.finish()
 
-    def _complete(self, *, has_failed: bool = False) -> None:
+    def _complete(self, error: str = "") -> None:
         """Ack or requeue the message after a worker's handler has ended, unless the handler has settled it.
 
-        The message is requeued if the handler failed. It is also requeued if the handler last read the `lost` property
-        as true, because the handler may then have stopped early.
+        The message is requeued if the handler failed with `error`. It is also requeued if the handler last read the
+        `lost` property as true, because the handler may then have stopped early.
         """
         if self.settled:
             self._finish()
-        elif has_failed or self._was_told_lost:
-            self._finish_with_requeue()
+        elif error or self._was_told_lost:
+            self._finish_with_requeue(error)
         else:
             self._finish_with_ack()
 
@@ -510,9 +524,9 @@ class Delivery:
         self._finish()
         self.ack()
 
-    def _finish_with_requeue(self) -> None:
+    def _finish_with_requeue(self, error: str) -> None:
         self._finish()
-        self.requeue()
+        self.requeue(error=error)
 
     def _settled(self) -> Settlements:
         settlements, self._settlements = self._settlements, None
@@ -551,18 +565,22 @@ class ThreadSafeDelivery(Delivery):
         """Acknowledge the message. See `Delivery.ack`."""
         self._settle(Delivery.ack)
 
-    def requeue(self, *, delay: Seconds | None = None) -> None:
+    def requeue(self, *, delay: Seconds | None = None, error: str = "") -> None:
         """Return the message to its queue. See `Delivery.requeue`."""
         as_delay_ms(delay)  # An invalid value must raise in the caller's thread.
-        self._settle(lambda delivery: delivery.requeue(delay=delay))
+        error = as_error(error)
+        self._settle(lambda delivery: delivery.requeue(delay=delay, error=error))
 
-    def reject(self) -> None:
+    def reject(self, *, error: str = "") -> None:
         """Dead-letter the message. See `Delivery.reject`."""
-        self._settle(Delivery.reject)
+        error = as_error(error)
+        self._settle(lambda delivery: delivery.reject(error=error))
 
-    def _complete(self, *, has_failed: bool = False) -> None:
+    def _complete(self, error: str = "") -> None:
         # One step for the loop, since this runs for every job.
-        step = Delivery._finish_with_requeue if has_failed or self._was_told_lost else Delivery._finish_with_ack
+        step: Callable[[Delivery], None] = Delivery._finish_with_ack
+        if error or self._was_told_lost:
+            step = partial(Delivery._finish_with_requeue, error=error)
         try:
             self._unsettled.pop()
         except IndexError:

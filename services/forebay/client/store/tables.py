@@ -23,6 +23,7 @@ CONNECTION_COLUMNS = (
 EVENT_COLUMNS = ("Last seen", ">Count", "Listener", "Peer", "User", "Client ID", "Reason", "Message")
 SESSION_COLUMNS = ("Client ID", "User", "Vhost", "State", "Expires", ">Pending", ">In flight", ">Dropped", "Filters")
 BLOCKED_KEY_COLUMNS = ("Key", ">Waiting", ">Seconds", "Blocked by", ">Position")
+ERROR_COLUMNS = (">Count", "Failed in", "Reason", "Error", ">First position", "Message ID", "Consumer")
 RETAINED_COLUMNS = ("Topic", "Vhost", ">QoS", ">Bytes", "Published", "Expires")
 USAGE_COLUMNS = ("Vhost or user", "Resource", ">Used", ">Limit", "Set by")
 SHOWN_FILTERS = 3
@@ -43,6 +44,17 @@ def is_resource(queue: pb.QueueStatus) -> bool:
 def queue_origin(queue: pb.QueueStatus) -> str:
     """Return the table cell that says where a queue comes from: the Store itself, a resource, or a client."""
     return "store" if queue.internal else _origin(is_resource(queue))
+
+
+def reason_name(reason: pb.DeathReason) -> str:
+    """Return why a queue has dead-lettered a message, or `retrying` for a failed message that is still in it."""
+    return pb.DeathReason.Name(reason).removeprefix("DEATH_REASON_").lower() if reason else "retrying"
+
+
+def error_row(group: pb.ErrorGroup) -> Row:
+    """Return the table row for messages with the same error, in the order of `ERROR_COLUMNS`."""
+    reason = reason_name(group.reason) if group.queue else ""
+    return group.count, group.queue, reason, group.error, group.position, group.message_id, group.consumer
 
 
 def blocked_key_row(key: pb.BlockedKey) -> Row:

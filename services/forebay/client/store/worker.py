@@ -25,6 +25,7 @@ from forebay.client.errors import ClientError, ClosedError, InvalidMessageError
 from forebay.client.inbox import Inbox
 from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
+from forebay.client.store.error_texts import describe_exception
 from forebay.client.store.handler_threads import HandlerThreads
 from forebay.client.store.job_deadlines import JobDeadlines
 from forebay.client.store.job_executor import JOB_CALLS
@@ -51,6 +52,7 @@ MAX_ABANDONED = 10
 """Number of handlers that may still run after their `ackTimeout`, unless the worker's concurrency is higher."""
 CLEANUP_SECONDS = 1.0
 """Seconds for which an ending worker waits for the handlers that it has cancelled at their `ackTimeout`."""
+REPLY_REFUSED = "the reply was refused: see the worker's log"
 
 log = LibraryLogger(__name__)
 
@@ -64,7 +66,8 @@ class Worker:
 
     A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has acked,
     requeued or rejected it itself. A failed message is retried after a growing delay, while later messages proceed,
-    unless the queue's settings say otherwise. With `strict_order`, it is retried first instead.
+    unless the queue's settings say otherwise. With `strict_order`, it is retried first instead. The exception's type
+    and place stay with the message as its error.
 
     A job that exceeds the queue's `ackTimeout` fails. An async handler is cancelled, and a thread is abandoned. The
     worker ends with a `ClientError` once more than ten such handlers, and more than `concurrency`, are still running.
@@ -84,6 +87,7 @@ class Worker:
         shutdown_timeout: float | None,
         *,
         send_reply: Callable[[pb.Message], Awaitable[object]] | None = None,
+        share_exception_messages: bool = False,
     ) -> None:
         """Create a worker that calls `handler` for each message of `consumer`.
 
@@ -98,6 +102,7 @@ class Worker:
         self._concurrency = concurrency
         self._shutdown_timeout = shutdown_timeout
         self._send_reply = send_reply
+        self._shares_exception_messages = share_exception_messages
         self._inbox: Inbox
         """Passes acks, requeues, rejections and results from the threads of non-async handlers to the event loop."""
         self._jobs: set[asyncio.Task[None]] = set()
@@ -397,27 +402,38 @@ class Worker:
         return series.job._has_timed_out or (self._abandoned and is_cancelled())
 
     async def _run_job(self, series: JobSeries) -> None:
-        has_succeeded = False
+        failure = ""
         JOB_CALLS.set(series.calls)
         try:
             await self._handle(series)
-            has_succeeded = True
-        except Exception, asyncio.CancelledError:
+        except (Exception, asyncio.CancelledError) as error:
             if self._is_ignored(series):
                 return
             job = series.job
-            log.exception("the handler failed", address=job.address, position=job.position, deliveries=job.deliveries)
+            failure = describe_exception(error, with_message=self._shares_exception_messages)
+            log.exception("the handler failed", **self._identify(job))
             await self._pace_retry(job)
         except ForcedExit, GeneratorExit:
             raise
         except BaseException as error:  # noqa: BLE001 `run` raises it
+            failure = describe_exception(error, with_message=self._shares_exception_messages)
             self._exit = error
             self.stop()
         # A handler that has swallowed its cancellation may not have done its job.
         if not self._is_ignored(series):
-            series.job._complete(has_failed=not has_succeeded)
+            series.job._complete(failure)
         if self._threads:
             await asyncio.sleep(0)  # The settlements are a callback on the loop, which must run before `close`.
+
+    def _identify(self, job: Delivery) -> dict[str, object]:
+        """Return the log fields by which a job's message can be found."""
+        return {
+            "queue": self._consumer._start.queue,
+            "message_id": job.message_id,
+            "address": job.address,
+            "position": job.position,
+            "deliveries": job.deliveries,
+        }
 
     async def _handle(self, series: JobSeries) -> None:
         """Run the application's handler on the messages of `series`, and publish the replies that it has made."""
@@ -445,9 +461,11 @@ class Worker:
             except InvalidMessageError as error:
                 # A retry would fail in the same way. A denied reply is retried, because a permission can be granted.
                 job = series.job
-                log.error("the reply was refused, so the request is rejected", address=job.address, problem=str(error))
+                log.error(
+                    "the reply was refused, so the request is rejected", **self._identify(job), problem=str(error)
+                )
                 if not job.settled:
-                    job.reject()
+                    job.reject(error=REPLY_REFUSED)
 
     async def _pace_retry(self, job: Delivery) -> None:
         """Sleep before requeuing a message that keeps failing, unless the Store itself delays the redelivery."""

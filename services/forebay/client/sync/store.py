@@ -427,6 +427,7 @@ class SyncStore(SyncClient[Store]):
         settings: ConsumeSettings | None = None,
         strict_order: bool = False,
         ack_frees_key: bool = False,
+        share_exception_messages: bool = False,
     ) -> SyncWorker:
         """Create a worker that runs a plain handler in threads of its own. See `Store.worker`."""
         if is_async(handler):  # It would share the event loop of all blocking clients.
@@ -443,6 +444,7 @@ class SyncStore(SyncClient[Store]):
                 settings=settings,
                 strict_order=strict_order,
                 ack_frees_key=ack_frees_key,
+                share_exception_messages=share_exception_messages,
             )
             return SyncWorker(worker)
 
@@ -455,6 +457,10 @@ class SyncStore(SyncClient[Store]):
     def browse(self, queue: str, position: int = 0) -> Iterator[pb.Delivery]:
         """Iterate over a queue's messages without removing them. See `Store.browse`."""
         return self._iterate(lambda store: store.browse(queue, position))
+
+    def errors(self, queue: str) -> list[pb.ErrorGroup]:
+        """Group a queue's dead letters and failed messages by their latest error. See `Store.errors`."""
+        return self._call(lambda store: store.errors(queue))
 
     def purge(self, queue: str) -> int:
         """Delete a queue's ready messages, and return their number. See `Store.purge`."""

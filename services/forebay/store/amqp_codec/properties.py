@@ -107,8 +107,8 @@ def for_delivery(message: pb.Message, delivery_count: int, max_bytes: int) -> by
     """Encode the AMQP properties with which a stored message is delivered.
 
     Headers are added for its dead-letter history, its MQTT sender, and its delivery count if that is not 0. If the
-    message has no `amqp_properties` and the result would exceed `max_bytes`, all headers but those for the sender are
-    replaced by `x-forebay-headers-omitted`.
+    result would exceed `max_bytes`, the history loses its errors. If that is not enough and the message has no
+    `amqp_properties`, all headers but those for the sender are replaced by `x-forebay-headers-omitted`.
     """
     found = Properties.of(message)
     added: dict[str, Any] = {"x-delivery-count": delivery_count} if delivery_count else {}
@@ -123,6 +123,12 @@ def for_delivery(message: pb.Message, delivery_count: int, max_bytes: int) -> by
     if added:
         found.change_headers(added)
     encoded = found.encode()
+    if len(encoded) > max_bytes and any(death.error for death in message.deaths):
+        for entry in added["x-death"]:
+            entry.pop("error", None)
+            entry.pop("consumer", None)
+        found.change_headers(added)
+        encoded = found.encode()
     if len(encoded) > max_bytes and not message.amqp_properties:
         # gRPC allows headers that no frame holds, and the client would close its connection at each delivery.
         found["headers"] = fields.table({"x-forebay-headers-omitted": True} | sender)
@@ -147,6 +153,7 @@ def _death(death: pb.Death) -> dict[str, Any]:
     """Convert one record of a message's dead-letter history to an entry of the `x-death` header.
 
     As in RabbitMQ, the entry describes the first time that the message was dead-lettered for this queue and reason.
+    Its error, which RabbitMQ does not have, is the latest.
     """
     first = death.first if death.HasField("first") else death
     entry = {
@@ -159,4 +166,6 @@ def _death(death: pb.Death) -> dict[str, Any]:
     }
     if first.HasField("original_ttl_ms"):
         entry["original-expiration"] = str(first.original_ttl_ms)
+    if death.error:
+        entry |= {"error": death.error, "consumer": death.consumer}
     return entry

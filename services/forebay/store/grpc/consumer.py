@@ -208,7 +208,7 @@ class StreamConsumer:
         if item.count > self._consumer.outstanding.count:
             raise UnknownDeliveryError(item.first, item.count)
         numbers = range(item.first, item.first + item.count)
-        return numbers, item.disposition, item.delay_ms, item.already_counted, item.timed_out
+        return numbers, item.disposition, item.delay_ms, item.already_counted, item.timed_out, item.error
 
     def take(self) -> bytes | None:
         """Return the next serialized response for the client, or None if there is nothing to send.

@@ -12,6 +12,7 @@ from forebay.lifecycle.losses import Loss
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as GeneratedServicer
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
+from forebay.protocols.failures import ErrorSummary
 from forebay.protocols.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
@@ -184,9 +185,14 @@ class StoreServicer(GeneratedServicer):
         return await self._session(context).queue(request.queue).get(count, request.max_response_bytes)
 
     async def Browse(self, request: pb.BrowseRequest, context: Context) -> pb.BrowseResponse:
-        """Return messages without removing them."""
+        """Return messages without removing them, or a summary of their errors."""
         count = checked_count("count", request.count, DEFAULT_BROWSE_COUNT)
-        return await self._session(context).inspect(request.queue).browse(request.position, count)
+        page = await self._session(context).inspect(request.queue).browse(request.position, count)
+        if not request.summarize:
+            return page
+        summary = ErrorSummary()
+        summary.add_messages(page.deliveries, request.queue)
+        return pb.BrowseResponse(groups=summary.groups(), next=page.next)
 
     async def Purge(self, request: pb.PurgeRequest, context: Context) -> pb.PurgeResponse:
         """Empty a queue."""

@@ -223,8 +223,9 @@ class LiveQueue:
         )
 
     async def recover(self) -> None:
-        """Restore the deduplication state, and any reader's exclusive claim on the queue, from disk."""
+        """Restore the deduplication state, the messages' errors and any reader's claim on the queue from disk."""
         backing = self.core.backing
+        self.core.errors.restore()
         self.claim.restore()
         self._set_spec(self._unclaimed_spec)
         self.deduplication.restore(backing.marks(), await self._unmarked_origins())
@@ -707,6 +708,7 @@ class LiveQueue:
         Messages that were delivered to a consumer and are still unacknowledged stay.
         """
         removed = await self.core.backing.purge()
+        self.core.errors.prune()
         delayed = self.dispatcher.redelivery.take_delayed(inf) + self.dispatcher.reservations.unowned.take()
         self.core.ack(delayed)
         removed += sum(span.count for span in delayed) + await self.dead_letters.purge()
@@ -787,6 +789,7 @@ class LiveQueue:
             self.use()
         elif self._unused_for() >= 0 and len(core.backing):
             core.counters.expired += await core.backing.purge()
+            core.errors.prune()
             core.request_commit()
             self.use()
             log.info("unused queue expired and was emptied", queue=core.spec.name)

@@ -11,6 +11,7 @@ from forebay.store.queueing.commit.schedule import SETTLEMENT_SECONDS
 from forebay.store.queueing.commit.waiters import CommitWaiter
 from forebay.store.queueing.delivery.back_of_queue import BackOfQueue
 from forebay.store.queueing.limits import QueueDepth
+from forebay.store.queueing.message_errors import MessageErrors
 from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec
 
@@ -63,6 +64,7 @@ class QueueCore:
 
         They are notified after the urgent ones in `waiting`.
         """
+        self.errors = MessageErrors(backing, durable=spec.durable)
         self.back = BackOfQueue()
         """Requeued messages that wait behind the others.
 
@@ -151,6 +153,8 @@ class QueueCore:
     def ack(self, spans: Sequence[Span]) -> None:
         """Acknowledge messages that were taken from the queue, which removes them."""
         self.backing.ack(spans)
+        if self.errors.by_message:
+            self.errors.forget(spans)
         self.request_lazy_commit()
 
     def begin_dead_lettering(self, runs: Sequence[Run]) -> None:

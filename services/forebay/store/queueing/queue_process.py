@@ -38,6 +38,7 @@ from forebay.store.queueing.delivery import ordering_keys
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.delivery.responses import deliveries
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue
+from forebay.store.queueing.message_errors import ANNOTATION_BYTES
 from forebay.store.queueing.message_states import count_messages
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
@@ -457,9 +458,11 @@ class QueueProcess:
     async def browse(self, position: int, count: int) -> pb.BrowseResponse:
         """Return messages without removing them."""
         async with self._reading_call(count) as live:
-            runs, following = await live.core.backing.browse(position, count, live.response_bytes(BATCH_BYTES))
+            size = BATCH_BYTES - (count * ANNOTATION_BYTES if live.core.errors.by_message else 0)
+            runs, following = await live.core.backing.browse(position, count, live.response_bytes(size))
             response = pb.BrowseResponse.FromString(deliveries(runs, 0, live.core.backing.position))
             response.next = following
+            live.core.errors.annotate(runs, response.deliveries)
             await self._unfenced()
             return response
 

@@ -135,6 +135,7 @@ for call, *arguments in [
     (Store.last_number, "absent"),
     (Store.get, "log"),
     (Store.browse, "claimed"),
+    (Store.errors, "claimed"),
     (Store.purge, "log"),
     (Store.resend,),
     (Store.read_range, "claimed", 0, 1),

@@ -77,9 +77,10 @@ class QueueMemory(NamedTuple):
         cache = backing.ram_octets + MESSAGE_OVERHEAD * in_memory + RUN_OVERHEAD * sum(level.runs for level in levels)
         if former_shares := queue.dispatcher.consumers.former_shares:
             cache += former_shares.memory_bytes
+        failed = queue.dead_letters.memory_bytes + queue.core.errors.memory_bytes
         return cls(
             cache,
-            MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs + queue.dead_letters.memory_bytes + keys,
+            MESSAGE_OVERHEAD * held + HELD_RUN_OVERHEAD * held_runs + failed + keys,
             queue.deduplication.memory_bytes,
             queue.core.uncommitted_bytes,
         )

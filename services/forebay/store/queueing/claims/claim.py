@@ -379,6 +379,7 @@ class QueueClaim:
                 core.counters.acked += count
                 core.request_lazy_commit()
                 await (asyncio.sleep(0) if count else self._levels[priority].warm_victims())
+        core.errors.prune()
         if core.defers_expiry:
             self._on_change()
         return removed

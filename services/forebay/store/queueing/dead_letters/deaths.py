@@ -69,17 +69,19 @@ def _death(message: pb.Message, queue: str, reason: Reason, now_ms: int) -> pb.D
     death.count = earlier.count + 1 if earlier else 1
     death.first_ms = earlier.first_ms if earlier else now_ms
     death.last_ms = now_ms
+    if earlier and earlier.error:
+        death.error, death.consumer = earlier.error, earlier.consumer
     return death
 
 
 def _origin(death: pb.Death) -> pb.Death:
     """Return a copy of a dead-letter history entry with only the message's route and original TTL.
 
-    The queue, reason, count, times and refusals are cleared.
+    The queue, reason, count, times, refusals and error are cleared.
     """
     origin = pb.Death()
     origin.CopyFrom(death)
-    for name in ("queue", "reason", "count", "first_ms", "last_ms", "refused_by"):
+    for name in ("queue", "reason", "count", "first_ms", "last_ms", "refused_by", "error", "consumer"):
         origin.ClearField(name)
     return origin
 

@@ -210,6 +210,8 @@ class DeadLetterPublisher:
             return
 
         letters = self._letters([content for run in loaded for content in run.contents or ()], batch.cause.reason)
+        if self._core.errors.by_message:
+            self._add_errors(letters, batch.span.level, seqs)
         with self._moves.all.open() as move:
             forwarded = self._forward(self._core.spec, letters, "evicted" if batch.evicted else "held")
             leaving = {at: seqs[at] for at in forwarded.leaving()}
@@ -257,6 +259,11 @@ class DeadLetterPublisher:
             for letter in letters:
                 letter.transient = False
         return letters
+
+    def _add_errors(self, letters: Sequence[pb.Message], level: int, seqs: Sequence[int]) -> None:
+        for letter, seq in zip(letters, seqs, strict=True):
+            if failure := self._core.errors.get(level, seq):
+                letter.deaths[0].error, letter.deaths[0].consumer = failure
 
     def _keep(
         self, outcome: Outcome, batches: Sequence[LetterBatch], problem: str, letters: Sequence[pb.Message] = ()

@@ -59,11 +59,11 @@ LATE_LOAD = 1 << 32
 A queue with an ordering key serves the consumer with the lowest count first, so the slow one comes last.
 """
 
-Settlement = tuple[range, int, int] | tuple[range, int, int, bool, bool]
+Settlement = tuple[range, int, int] | tuple[range, int, int, bool, bool, str]
 """A consumer's acknowledgement, rejection or requeue of a range of deliveries.
 
-The items are the delivery numbers, the `Disposition`, and the requeue delay in milliseconds. Two optional items
-describe a requeue: `already_counted`, if it must not count as another failed attempt, and `timed_out`.
+The items are the delivery numbers, the `Disposition`, and the requeue delay in milliseconds. Three optional items
+describe a failure: `already_counted`, if it must not count as another failed attempt, `timed_out`, and the error.
 """
 RETURN = -1
 """A disposition that only the AMQP server uses: a requeue that does not count toward the delivery limit."""

@@ -79,6 +79,8 @@ messages.
 """
 REPORT_SECONDS = 5.0
 """Seconds beyond the `ackTimeout` in which a worker that ends late jobs itself must report that."""
+JOB_TIMED_OUT = "the job exceeded ackTimeout"
+WORKER_ENDED = "the worker ended or lost its connection during the job"
 _UNNUMBERED = 1 << 62
 """Placeholder sequence number for messages that go straight to a consumer without being enqueued.
 
@@ -799,6 +801,7 @@ class DeliveryDispatcher:
         delay_ms: int = 0,
         already_counted: bool = False,
         timed_out: bool = False,
+        error: str = "",
     ) -> None:
         """Acknowledge, reject or requeue a range of a consumer's deliveries.
 
@@ -814,7 +817,7 @@ class DeliveryDispatcher:
         if self._keys:
             self._keys.note_settlement(consumer, numbers)
         self.consumers.refresh(consumer)
-        self._note_outcome(consumer, spans, len(numbers), disposition, timed_out=timed_out)
+        self._note_outcome(consumer, spans, len(numbers), disposition, error, timed_out=timed_out)
         if consumer.unreported is not None and disposition == pb.DISPOSITION_ACK:
             core.counters.acked += len(numbers)
             core.ack(spans)
@@ -842,6 +845,15 @@ class DeliveryDispatcher:
             if waiter:
                 core.wait_lazily(waiter)
 
+    def _record_error(self, consumer: Consumer, spans: Sequence[Span], error: str) -> None:
+        self._core.errors.record(spans, error, consumer.name or consumer.peer)
+        self._core.request_lazy_commit()
+
+    def _record_worker_end(self, consumer: Consumer, spans: Sequence[Span]) -> None:
+        """If the consumer is a worker, which could not report why these jobs have failed, record the reason for it."""
+        if consumer.worker_id:
+            self._record_error(consumer, spans, JOB_TIMED_OUT if consumer.has_timed_out else WORKER_ENDED)
+
     def busy_seconds(self, consumer: Consumer) -> float:
         """Return for how long a consumer's oldest unsettled delivery has been its oldest, or 0 if it has none."""
         now = self._core.clock.monotonic()
@@ -853,12 +865,14 @@ class DeliveryDispatcher:
         consumer.was_held_up = False
 
     def _note_outcome(
-        self, consumer: Consumer, spans: Sequence[Span], count: int, disposition: int, *, timed_out: bool
+        self, consumer: Consumer, spans: Sequence[Span], count: int, disposition: int, error: str, *, timed_out: bool
     ) -> None:
         if disposition == pb.DISPOSITION_ACK:
             consumer.acked += count
         elif disposition != pb.DISPOSITION_RELEASE:
             consumer.failed += count
+            if error or timed_out:
+                self._record_error(consumer, spans, error or JOB_TIMED_OUT)
         if timed_out and disposition == pb.DISPOSITION_REQUEUE:
             consumer.has_late_handlers = True
             self._note_timeout(consumer, spans[0])
@@ -964,7 +978,8 @@ class DeliveryDispatcher:
         elif consumer.forwarding:
             redelivery.uncertain(outstanding.take_all())
         elif last_seen is not None:
-            redelivery.failed(outstanding.take_all(), backoff=consumer.backoff, ended=True)
+            self._record_worker_end(consumer, spans := outstanding.take_all())
+            redelivery.failed(spans, backoff=consumer.backoff, ended=True)
         elif outstanding.count:
             self._take_back(consumer, outstanding.take_all(), not consumer.resuming)
         self._core.wake()
@@ -1006,6 +1021,7 @@ class DeliveryDispatcher:
             # With a lifted limit, RabbitMQ sends only those messages to the back that a consumer requeues.
             stays_in_front = consumer.backoff or self._core.spec.lifts_delivery_limit
             front = inf if stays_in_front else self._front_redeliveries(consumer)
+            self._record_worker_end(consumer, [blamed.span])
             self.redelivery.failed([blamed.span], backoff=consumer.backoff, ended=True, front=front)
 
     # Timers
