@@ -6,8 +6,10 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 from forebay.api.table_schema import Column, ColumnType
+from forebay_spark.connector.dead_letters import ARROW_HISTORY
 from forebay_spark.connector.pages import OPTIONAL_COLUMNS
 from forebay_spark.connector.ranges import LEVEL_POSITIONS
+from forebay_spark.connector.schema import DEAD_LETTER
 
 TIMESTAMP = pa.timestamp("us", "UTC")
 LEVEL_BITS = LEVEL_POSITIONS.bit_length() - 1
@@ -42,6 +44,9 @@ TABLE_SCHEMA = pa.schema(
 
 Files that were converted from a Parquet archive lack `store`, `incarnation` and `body_error`.
 """
+
+FIRST_TYPES = OPTIONAL_COLUMNS | {DEAD_LETTER: ARROW_HISTORY}
+"""The type that each optional column had in its first release. A stored column has at least these fields."""
 
 _PLAIN_LAYOUTS = {
     pa.large_string(): pa.string(),
@@ -96,9 +101,22 @@ def optional_fields(schema: pa.Schema) -> dict[str, pa.Field]:
     """Return the Arrow field of each column in `OPTIONAL_COLUMNS`, keyed by the column's standard name.
 
     Each field has the name that the column has in `schema`, which may end in extra underscores. If `schema` lacks the
-    column, the field is the one to add when the first message needs that column.
+    column, the field is the one to add when the first message needs that column. It has all the struct fields of this
+    release, even if the column in `schema` does not have them yet.
     """
-    return {name: pa.field(_stored_name(schema, name, kind), kind) for name, kind in OPTIONAL_COLUMNS.items()}
+    return {
+        name: pa.field(_stored_name(schema, name, FIRST_TYPES[name]), kind) for name, kind in OPTIONAL_COLUMNS.items()
+    }
+
+
+def with_optional_fields(schema: pa.Schema) -> pa.Schema:
+    """Return `schema` with all optional columns, each with all its struct fields. Nothing is removed from it."""
+    fields = {field.name: field for field in schema}
+    for wanted in optional_fields(schema).values():
+        stored = fields.setdefault(wanted.name, wanted)
+        added = [member for member in wanted.type if member.name not in stored.type.names]
+        fields[wanted.name] = stored.with_type(pa.struct([*stored.type, *added]))
+    return pa.schema(fields.values())
 
 
 def _stored_name(schema: pa.Schema, name: str, kind: pa.DataType) -> str:

@@ -15,7 +15,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 
-from forebay_spark.archive.columns import conform, with_columns
+from forebay_spark.archive.columns import FIRST_TYPES, conform, with_columns
 from forebay_spark.archive.progress import DATE_PREFIX, ArchiveError
 from forebay_spark.connector.pages import OPTIONAL_COLUMNS
 from forebay_spark.errors import UnsharedPathError
@@ -70,7 +70,7 @@ class DataFile(NamedTuple):
     def optional_columns(self) -> set[str]:
         """The names of the optional archive columns, such as the message properties, that this file contains."""
         types = self.footer.schema.to_arrow_schema().types
-        return {name for name, kind in OPTIONAL_COLUMNS.items() if kind in types}
+        return {name for name, kind in OPTIONAL_COLUMNS.items() if kind in types or FIRST_TYPES[name] in types}
 
 
 class FileWriter:

@@ -7,8 +7,9 @@ from typing import Any
 import pyarrow as pa  # type: ignore[import-untyped]
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay_spark.connector.schema import DEAD_LETTER, ERROR_FIELDS
 
-ARROW_DEAD_LETTER = pa.struct(
+ARROW_HISTORY = pa.struct(
     [
         ("reason", pa.string()),
         ("queue", pa.string()),
@@ -20,6 +21,8 @@ ARROW_DEAD_LETTER = pa.struct(
         ("first_address", pa.string()),
     ]
 )
+"""The Arrow type of the `dead_letter` column without the error. It matches the Spark type `HISTORY_TYPE`."""
+ARROW_DEAD_LETTER = pa.struct([*ARROW_HISTORY, *((name, pa.string()) for name in ERROR_FIELDS)])
 """The Arrow type of the `dead_letter` column. It matches the Spark type `DEAD_LETTER_TYPE`."""
 _REASONS = {number: name.removeprefix("DEATH_REASON_").lower() for name, number in pb.DeathReason.items()}
 
@@ -34,11 +37,19 @@ def decode_deaths(records: Sequence[bytes], has_deaths: Sequence[bool]) -> pa.Ar
     return pa.array(rows, ARROW_DEAD_LETTER)
 
 
+def without_errors(rows: pa.RecordBatch) -> pa.RecordBatch:
+    """Return a batch of messages with its `dead_letter` column, if it has one, reduced to `ARROW_HISTORY`."""
+    if (index := rows.schema.get_field_index(DEAD_LETTER)) < 0:
+        return rows
+    return rows.set_column(index, DEAD_LETTER, rows[DEAD_LETTER].cast(ARROW_HISTORY))
+
+
 def _row(deaths: Sequence[pb.Death]) -> tuple[Any, ...]:
     last = deaths[0]
     first = min(reversed(deaths), key=attrgetter("first_ms"))
     exchange = last.exchange if last.HasField("exchange") else None
-    return *_summary(last), exchange, last.count, *_summary(first)
+    failure = next(((death.error, death.consumer) for death in deaths if death.error), (None, None))
+    return *_summary(last), exchange, last.count, *_summary(first), *failure
 
 
 def _summary(death: pb.Death) -> tuple[str, str, str]:

@@ -9,11 +9,12 @@ from pyspark.sql.types import StructType
 
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.cursor import ends_of
+from forebay_spark.connector.dead_letters import without_errors
 from forebay_spark.connector.options import SourceOptions, parse_count, parse_flag
 from forebay_spark.connector.pages import select_columns
 from forebay_spark.connector.partitions import RangePartition, plan_partitions, read_partition
 from forebay_spark.connector.ranges import LEVEL_POSITIONS, QueueRanges
-from forebay_spark.connector.schema import OPTIONAL_FIELDS, schema_with
+from forebay_spark.connector.schema import INCLUDE_ERROR, OPTIONAL_FIELDS, schema_with
 from forebay_spark.connector.task_sizes import rows_per_task
 from forebay_spark.errors import OptionError
 
@@ -29,6 +30,7 @@ class RangeReader:
     def __init__(self, options: SourceOptions, schema: StructType, cores: int) -> None:
         fixed = schema_with(lambda option: options.get(option, parse_flag, default=False))
         self._columns = fixed.fieldNames()
+        self._has_errors = options.get(INCLUDE_ERROR, parse_flag, default=False)
         if schema != fixed:
             raise OptionError(f"forebay.store has the fixed schema {fixed.simpleString()}: do not specify one")
         self._endpoint = options.endpoint()
@@ -41,7 +43,8 @@ class RangeReader:
         """Yield the messages of a Spark partition. Nothing is yielded for None, which stands for no partitions."""
         if isinstance(partition, RangePartition):
             for page in read_partition(self._endpoint, partition, fail_on_loss=self._fail_on_loss):
-                yield select_columns(page, self._columns)
+                rows = select_columns(page, self._columns)
+                yield rows if self._has_errors else without_errors(rows)
 
     def _task_rows(self, batch: Batch) -> int:
         return rows_per_task(sum(ranges.rows for ranges in batch.values()), self._cores, self._partition_rows)

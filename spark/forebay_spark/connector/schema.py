@@ -62,22 +62,27 @@ MQTT_ORIGIN_TYPE = StructType(
 )
 DEAD_LETTER = "dead_letter"
 """Name of the optional column that says why a message was dead-lettered, and from which queue and address."""
-DEAD_LETTER_TYPE = StructType(
+HISTORY_TYPE = StructType(
     [
         *(StructField(name, StringType()) for name in ("reason", "queue", "address", "exchange")),
         StructField("count", LongType()),
         *(StructField(name, StringType()) for name in ("first_reason", "first_queue", "first_address")),
     ]
 )
+"""The type of the column `dead_letter` without the error, which is all that a table of 0.11.0 has."""
+ERROR_FIELDS = ("error", "consumer")
+DEAD_LETTER_TYPE = StructType([*HISTORY_TYPE, *(StructField(name, StringType()) for name in ERROR_FIELDS)])
+INCLUDE_ERROR = "includeDeadLetterError"
 OPTIONAL_FIELDS = {
     "includeProperties": StructField(PROPERTIES, PROPERTIES_TYPE),
     "includeMqttOrigin": StructField(MQTT_ORIGIN, MQTT_ORIGIN_TYPE),
-    "includeDeadLetter": StructField(DEAD_LETTER, DEAD_LETTER_TYPE),
+    "includeDeadLetter": StructField(DEAD_LETTER, HISTORY_TYPE),
+    INCLUDE_ERROR: StructField(DEAD_LETTER, DEAD_LETTER_TYPE),
 }
 """Maps the name of each `include...` option to the optional column that it adds.
 
-These columns are off by default. An unexpected new column would break existing queries that write to a Delta table, or
-that have a join in their checkpoint.
+These columns are off by default. An unexpected new column or field would break existing queries that write to a Delta
+table, or that have a join in their checkpoint.
 """
 
 
@@ -86,4 +91,5 @@ def schema_with(is_set: Callable[[str], bool]) -> StructType:
 
     `is_set` says whether an option such as `includeProperties` is turned on.
     """
-    return StructType([*SCHEMA, *(field for option, field in OPTIONAL_FIELDS.items() if is_set(option))])
+    optional = {field.name: field for option, field in OPTIONAL_FIELDS.items() if is_set(option)}
+    return StructType([*SCHEMA, *optional.values()])

@@ -10,7 +10,7 @@ from forebay_spark.archive.reading import microseconds
 from forebay_spark.archive.sources import DEFAULT_STORE, resolve_stores
 from forebay_spark.connector.connection import StoreEndpoint
 from forebay_spark.connector.options import SourceOptions, parse_count, parse_flag, parse_names
-from forebay_spark.connector.schema import OPTIONAL_FIELDS
+from forebay_spark.connector.schema import INCLUDE_ERROR, OPTIONAL_FIELDS
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 
@@ -47,6 +47,8 @@ class Settings:
 
     If it is None, the query never passes that queue.
     """
+    includes_errors: bool = False
+    """Whether the column `dead_letter` has the fields of the error."""
 
     def with_store_names(self, names: Collection[str]) -> Self:
         """Return the settings with a name filled in for a Store that the user gave without one.
@@ -73,6 +75,7 @@ class Settings:
             options.get("maxRowsPerPartition", parse_count, DEFAULT_PARTITION_ROWS),
             options.get("cores", parse_count, cores),
             options.get("maxArchiveDelay", parse_duration, None),
+            options.get(INCLUDE_ERROR, parse_flag, default=False),
         )
 
 

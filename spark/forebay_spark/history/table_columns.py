@@ -6,6 +6,8 @@ from pyspark.sql.types import StructType
 
 from forebay_spark.archive.columns import holds, optional_fields
 from forebay_spark.archive.schemas.rows import TableRows
+from forebay_spark.connector.dead_letters import ARROW_HISTORY
+from forebay_spark.connector.schema import DEAD_LETTER
 from forebay_spark.errors import OptionError
 from forebay_spark.history.settings import Settings
 
@@ -17,6 +19,8 @@ def select_columns(table: pa.Schema, settings: Settings) -> StructType:
     """
     optional = optional_fields(table)
     available = _available(table)
+    if not settings.includes_errors:
+        available[optional[DEAD_LETTER].name] = optional[DEAD_LETTER].with_type(ARROW_HISTORY)
     # The table gets an optional column with the first message that needs it, which must not change a query's schema.
     hidden = {field.name for field in optional.values()}
     names = settings.columns or [name for name in table.names if name not in hidden]

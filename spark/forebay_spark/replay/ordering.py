@@ -16,7 +16,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 
-from forebay_spark.archive.columns import TIMESTAMP, optional_fields
+from forebay_spark.archive.columns import TIMESTAMP, conform_array, optional_fields
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.reading import ArchiveFile, TimeRange, microseconds
 from forebay_spark.connector.pages import OPTIONAL_COLUMNS
@@ -183,7 +183,7 @@ def conform(batch: pa.RecordBatch) -> pa.Table:
     rows = pa.table([columns[field.name].cast(field.type) for field in ROW_SCHEMA], schema=ROW_SCHEMA)
     for name, column in columns.items():
         if (usual := name.rstrip("_")) in OPTIONAL_COLUMNS and column.null_count < len(column):
-            rows = rows.append_column(usual, column.cast(OPTIONAL_COLUMNS[usual]))
+            rows = rows.append_column(usual, conform_array(column, OPTIONAL_COLUMNS[usual]))
     return rows
 
 

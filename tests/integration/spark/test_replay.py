@@ -10,11 +10,13 @@ from unittest.mock import Mock
 import pika
 import pytest
 
+from compat.fixtures import unpack
 from forebay.client import Message
 from forebay.client.store.target import PublishTarget
 from forebay_spark.archive import read_archive
 from forebay_spark.archive.files import has_all_bodies
 from forebay_spark.archive.reading import TimeRange, select_files
+from forebay_spark.connector import FORMAT, register
 from forebay_spark.connector.connection import StoreEndpoint
 from forebay_spark.connector.publishing import RateLimit
 from forebay_spark.errors import OptionError
@@ -22,7 +24,7 @@ from forebay_spark.jobs import replay as replay_job
 from forebay_spark.replay.tasks import DroppedBodyError, Replay
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles, open_storage
-from support.common.environment import CHECKOUT
+from support.common.environment import CHECKOUT, DATA
 from support.common.eventually import eventually
 from support.spark.archive_files import row, write_part
 from support.spark.archives import run_archive
@@ -82,6 +84,34 @@ def test_dead_letters_go_back_to_one_queue_and_a_complete_run_publishes_nothing_
         result = replay("--input", tmp_path, "--to-queue", mail, "--where", where, "--run-id", "once:letters")
         assert (result.values, result.failures) == (expected, [])
         assert (store.status(mail).ready, store.status(billing).counters.published) == (count + 1, count)
+
+
+def test_table_without_errors_gains_them_and_is_replayed_by_them(spark, store, replay, tmp_path):
+    async def reject(client):
+        async with client.consume(billing) as consumer:
+            [job] = await consumer.read()
+            job.reject(error="no card")
+            await consumer.flush()
+
+    def read_letter(option):
+        rows = spark.read.format(FORMAT).options(**store.options, queues=dead).option(option, True).load()
+        return rows.first().dead_letter.asDict()
+
+    register(spark)
+    unpack(DATA / "table-dead-letters-v1.tar.xz", tmp_path)
+    lake, dead, target = tmp_path / "narrow-delta", store.new_queue(), store.new_queue()
+    billing = store.new_queue(deadLetter={"address": dead})
+    store.publish(billing, [b"{}"])
+    store.call(reject)
+    assert "error" not in read_letter("includeDeadLetter")
+    assert read_letter("includeDeadLetterError")["error"] == "no card"
+
+    table = "--format", "delta", "--schema", "why STRING AS dead_letter.error"
+    run_archive("--store", store.server.address, "--queue", dead, "--output", lake, *table, spark=spark)
+    rows = read_archive(spark, str(lake), include_dead_letter=True).select("dead_letter.error", "why").collect()
+    assert set(map(tuple, rows)) == {(None, None), ("no card", "no card")}
+    assert replay("--input", lake, "--to-queue", target, "--where", "dead_letter.error = 'no card'").values["rows"] == 1
+    assert replay("--input", lake, "--to-queue", target).values["rows"] == 2
 
 
 def test_a_typed_table_is_replayed_exactly_and_can_be_filtered_by_its_columns(spark, store, replay, tmp_path):

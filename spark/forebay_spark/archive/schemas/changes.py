@@ -10,7 +10,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable, Schema
 
 from forebay.runtime import ForebayError
-from forebay_spark.archive.columns import file_schema, optional_fields
+from forebay_spark.archive.columns import file_schema, holds, optional_fields
 from forebay_spark.archive.delta.actions import Entry, metadata_entry
 from forebay_spark.archive.delta.log import DeltaLog, Revision
 from forebay_spark.archive.delta.properties import retention
@@ -60,7 +60,7 @@ def apply_options(destination: Destination, delta_log: DeltaLog, options: TableO
 
 
 def add_optional_columns(table: DeltaTable, names: set[str], written: pa.Schema) -> Revision | None:
-    """Return a commit that adds the optional columns in `names` to the table, or None if it has them.
+    """Return a commit that adds the optional columns in `names` to the table, or None if it has all their fields.
 
     They get the names that they have in `written`, the schema of the new files. Raises `OptionError`.
     """
@@ -69,7 +69,11 @@ def add_optional_columns(table: DeltaTable, names: set[str], written: pa.Schema)
     for field in wanted:
         if field not in optional_fields(schema).values():
             raise OptionError(f"another job has added the typed column {field.name} to the table: restart this job")
-    missing = [field for field in wanted if field.name not in schema.names]
+    missing = [
+        field
+        for field in wanted
+        if field.name not in schema.names or not holds(schema.field(field.name).type, field.type)
+    ]
     return Revision([_metadata_entry(table, missing, table.metadata().configuration)]) if missing else None
 
 

@@ -17,7 +17,7 @@ from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import DataType, FractionalType, IntegralType
 
 from forebay.api.table_schema import TIME_TYPES, ColumnType, names_in
-from forebay_spark.archive.columns import conform, optional_fields
+from forebay_spark.archive.columns import conform, with_optional_fields
 from forebay_spark.archive.delta.protocol import quoted
 from forebay_spark.archive.schemas.rows import KEPT, REJECTED, STORED_PREFIX, UNSET_PREFIX, TableRows
 from forebay_spark.archive.tasks import RowTask, task_errors
@@ -58,10 +58,7 @@ class RowEvaluator:
         self._spark = spark.newSession()
         for name, value in SETTINGS.items():
             self._spark.conf.set(name, value)
-        self._schema = pa.schema([*rules.schema, *rules.hidden_fields])
-        for field in optional_fields(rules.schema).values():
-            if field.name not in self._schema.names:
-                self._schema = self._schema.append(field)
+        self._schema = pa.schema([*with_optional_fields(rules.schema), *rules.hidden_fields])
         self._spark_schema = from_arrow_schema(self._schema, prefer_timestamp_ntz=True)
         self._values: dict[str, Column] = {}
         self._violations: dict[str, Column] = {}

@@ -16,7 +16,7 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 from forebay.api.message_type import MessageType
 from forebay.api.table_schema import Column
-from forebay_spark.archive.columns import arrow_type, conform_array, utc_dates, with_columns
+from forebay_spark.archive.columns import arrow_type, conform_array, utc_dates, with_columns, with_optional_fields
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.schemas.kept_values import has_default, keep_values
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR, NOTHING_READ, parse_bodies
@@ -122,9 +122,14 @@ class TableRows:
     def is_valid_under(self, later: TableRows) -> bool:
         """Return whether rows built with these settings are still valid after the settings changed to `later`.
 
-        They are valid if the only change is that the table has more columns.
+        They are valid if the only change is that the table has more columns, or an optional one has more fields.
         """
-        return replace(later, schema=self.schema) == self and set(self.schema) <= set(later.schema)
+        has_grown = set(with_optional_fields(self.schema)) <= set(with_optional_fields(later.schema))
+        return (
+            replace(later, schema=self.schema) == self
+            and has_grown
+            and set(self.schema.names) <= set(later.schema.names)
+        )
 
     def parse(self, rows: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
         """Parse each row's `body`, and yield the rows with the parsed columns and `body_error` set.

@@ -83,4 +83,4 @@ async def test_dead_letter_is_archived_with_its_reason_and_address(store, tmp_pa
     death = {"reason": "maxlen", "queue": "mail", "address": "mail.eu"}
     first = {f"first_{name}": value for name, value in death.items()}
     letters = [(row["body"], row["dead_letter"]) for row in rows if row.get("dead_letter")]
-    assert letters == [(b"dead", death | first | {"exchange": None, "count": 1})]
+    assert letters == [(b"dead", death | first | {"exchange": None, "count": 1, "error": None, "consumer": None})]

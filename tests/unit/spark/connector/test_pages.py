@@ -44,6 +44,7 @@ def expected_rows(records):
     messages = list(map(pb.Message.FromString, records))
     death = {"reason": "unspecified", "queue": "dead", "address": ""}
     letter = death | {"exchange": None, "count": 0} | {f"first_{name}": value for name, value in death.items()}
+    letter |= {"error": None, "consumer": None}
     has_letters = any(message.deaths for message in messages)
     return [
         {
@@ -119,10 +120,12 @@ def test_properties_survive_decoding_and_encoding(monkeypatch, repeats):
 def test_dead_letter_column_has_the_last_and_the_first_death(repeats):
     last = {"reason": pb.DEATH_REASON_EXPIRED, "queue": "retry", "address": "b", "exchange": "", "count": 2}
     first = {"reason": pb.DEATH_REASON_REJECTED, "queue": "mail", "address": "a", "first_ms": 1}
-    messages = [pb.Message(address="c"), pb.Message(address="c", deaths=[last | {"first_ms": 2}, first])] * repeats
+    failure = {"error": "no card", "consumer": "billing"}
+    deaths = [last | {"first_ms": 2}, first | failure]
+    messages = [pb.Message(address="c"), pb.Message(address="c", deaths=deaths)] * repeats
     column = decode([each.SerializeToString() for each in messages])["dead_letter"]
     firsts = {"first_reason": "rejected", "first_queue": "mail", "first_address": "a"}
-    assert column.to_pylist()[:2] == [None, last | {"reason": "expired"} | firsts]
+    assert column.to_pylist()[:2] == [None, last | {"reason": "expired"} | firsts | failure]
 
 
 @pytest.mark.parametrize("repeats", [1, 30])
