@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from forebay.protocols.conduit.conduits.waiters import Obstacle
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Container, Iterable
 
     from forebay.protocols.conduit.conduits.publisher import Write
     from forebay.protocols.conduit.conduits.transmit import TransmitConduit
@@ -54,6 +54,17 @@ class Barrier:
         """
         self._locate()
         return not self._waiting and all(self._acknowledged(conduit, end) for conduit, end in self._ends.items())
+
+    def awaits(self, peers: Collection[int], ignored: Container[TransmitConduit]) -> bool:
+        """Return whether one of these peers has yet to acknowledge the data, on a channel that is not `ignored`."""
+        self._locate()
+        return any(
+            conduit in self._waiting or conduit.members.acked(peer) < min(self._ends[conduit], conduit.end)
+            for conduit in self.conduits
+            if conduit not in ignored
+            for peer in peers
+            if peer in conduit.members
+        )
 
     def obstacle(self) -> Obstacle | None:
         """Return an object to wait on until the data written before the barrier is acknowledged, or None if it is.

@@ -124,6 +124,11 @@ class PublisherRoute:
             unused = set(old.writers).difference(new.writers)
             if not all(self._acknowledged(writer, staying) for writer in unused):
                 return False
+            # A peer that has unsubscribed and returned may still be receiving samples on a channel from before.
+            returning = set(new.origin.peers).difference(staying)
+            used = {writer.conduit for writer in new.writers}
+            if returning and any(barrier.awaits(returning, used) for barrier in self.former):
+                return False
             if old.origin.publisher:
                 self._retire(old.origin.publisher, unused)
         self.fan_out, self.key = new, key
