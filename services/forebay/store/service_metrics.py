@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Sequence
 from itertools import chain
 from operator import attrgetter
+from typing import Literal
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
@@ -68,7 +69,10 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
         full = f"{PREFIX}_messages_{name}" if name in _MESSAGE_GAUGES else f"{PREFIX}_{name}"
         yield ColumnMetric(full, documentation, "gauge", series, list(map(attrgetter(name), queues)))
     yield from _totals(queues)
-    yield _head_times([queue for queue in queues if queue.HasField("head_time")])
+    documentation = "Unix time at which the message at the head of the queue was received."
+    yield _times("head_message", documentation, queues, "head_time")
+    documentation = "Unix time at which the queue's oldest message in any state was received."
+    yield _times("oldest_message", documentation, queues, "oldest_time")
     yield ColumnMetric(
         f"{PREFIX}_queue_state",
         "1 for the queue's current state, else 0.",
@@ -97,13 +101,16 @@ def _totals(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     yield ColumnMetric(f"{PREFIX}_queue_bytes", "Size of the messages in all states.", "gauge", series, sizes)
 
 
-def _head_times(queues: Sequence[pb.QueueStatus]) -> Metric:
+def _times(
+    name: str, documentation: str, queues: Sequence[pb.QueueStatus], field: Literal["head_time", "oldest_time"]
+) -> Metric:
+    known = [queue for queue in queues if queue.HasField(field)]
     return ColumnMetric(
-        f"{PREFIX}_head_message_timestamp_seconds",
-        "Unix time at which the message at the head of the queue was received.",
+        f"{PREFIX}_{name}_timestamp_seconds",
+        documentation,
         "gauge",
-        LabelSets({"queue": queue.name} for queue in queues),
-        [queue.head_time.ToMilliseconds() / 1000 for queue in queues],
+        LabelSets({"queue": queue.name} for queue in known),
+        [getattr(queue, field).ToMilliseconds() / 1000 for queue in known],
     )
 
 

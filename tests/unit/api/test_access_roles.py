@@ -21,11 +21,11 @@ ASSIGNMENTS = {
             "sender": "Publish Send",
             "sender viewer": "GetPublisher",
             "sender receiver viewer": "GetQueue",
-            "receiver": "Consume Get Browse ClaimQueue ReleaseQueue GetPositions ReadRange CommitPositions",
+            "receiver": "Consume Get Browse Find Trace ClaimQueue ReleaseQueue GetPositions ReadRange CommitPositions",
             "viewer": "GetStore ListQueues ListExchanges ListBindings ListConnections ListClientEvents ListSessions "
             "ListRetained",
             "": "Purge Resend DeclareQueue DeleteQueue DeclareExchange DeleteExchange Bind Unbind DeleteSession "
-            "DeleteRetained LoadMqttState CloseConnections Replicate GetReplica Promote",
+            "DeleteMessages DeleteRetained LoadMqttState CloseConnections Replicate GetReplica Promote",
         },
     ],
     "Outfeed": [

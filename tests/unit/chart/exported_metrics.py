@@ -114,6 +114,7 @@ def store_labels() -> Labels:
     registry = make_registry()
     queue = pb.QueueStatus(name="orders", state=pb.QUEUE_STATE_RUNNING)
     queue.head_time.GetCurrentTime()
+    queue.oldest_time.GetCurrentTime()
     zeros = {each.name: 0 for each in fields(StoreSnapshot) if each.default is MISSING}
     stats = StoreStats(**{each.name: 0 for each in fields(StoreStats)})
     snapshot = StoreSnapshot(**zeros | {"persistent": stats, "transient": stats, "alarms": [pb.Alarm(kind="DISK")]})

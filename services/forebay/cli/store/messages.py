@@ -25,7 +25,7 @@ def plain_delivery(delivery: pb.Delivery) -> dict[str, Any]:
         "position": delivery.position,
         "deliveries": delivery.deliveries,
         "address": message.address,
-        **_plain_bytes("body", message.body),
+        **plain_bytes("body", message.body),
         "headers": dict(message.headers),
         "ttl": message.ttl_ms / 1000 if message.HasField("ttl_ms") else None,
         "priority": message.priority,
@@ -49,7 +49,7 @@ def _plain_properties(message: pb.Message) -> dict[str, Any]:
     if message.HasField("exchange"):
         found["exchange"] = message.exchange
     if message.correlation_id:
-        found |= _plain_bytes("correlation_id", message.correlation_id)
+        found |= plain_bytes("correlation_id", message.correlation_id)
     if message.delay_ms:
         found["delay"] = message.delay_ms / 1000
     if message.amqp_properties:
@@ -63,7 +63,8 @@ def _plain_properties(message: pb.Message) -> dict[str, Any]:
     return found
 
 
-def _plain_bytes(name: str, value: bytes) -> dict[str, str]:
+def plain_bytes(name: str, value: bytes) -> dict[str, str]:
+    """Return a JSON field with UTF-8 text, or else the field `NAME_base64`."""
     try:
         return {name: value.decode()}
     except UnicodeDecodeError:

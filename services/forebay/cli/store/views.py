@@ -10,7 +10,7 @@ from forebay.cli.output import enum_name, message_to_dict, print_json, print_lis
 from forebay.cli.store.login import connect
 from forebay.cli.store.messages import browsed_table, plain_delivery, unabridged_table
 from forebay.cli.terminal import echo, echo_line
-from forebay.client import QueueStatus
+from forebay.client import QueueStatus, Selector
 from forebay.client.store.tables import (
     BLOCKED_KEY_COLUMNS,
     ERROR_COLUMNS,
@@ -194,12 +194,12 @@ async def get_messages(queue: str, count: int, address: str, tls: Path | None, o
 
 
 async def browse_messages(
-    queue: str, position: int, limit: int, address: str, tls: Path | None, output: Output
+    queue: str, select: Selector | None, position: int, limit: int, address: str, tls: Path | None, output: Output
 ) -> None:
     """Print a queue's messages without removing them."""
     deliveries: list[pb.Delivery] = []
     async with connect(address, tls) as store:
-        async for delivery in store.browse(queue, position):
+        async for delivery in store.browse(queue, position, select=select):
             deliveries.append(delivery)
             if len(deliveries) == limit:
                 break

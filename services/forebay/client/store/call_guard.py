@@ -28,7 +28,7 @@ Stream = Callable[[StoreServiceStub], Awaitable[None]]
 """A coroutine function that opens a Publish or Consume gRPC stream on a Store stub, and runs it to its end."""
 R = TypeVar("R")
 
-STREAMING_METHODS = ("Publish", "Consume")
+STREAMING_METHODS = ("Publish", "Consume", "Trace")
 DESCRIPTION_SECONDS = 1.0
 """Seconds that a client waits after learning which Store pod is the primary before it asks again.
 

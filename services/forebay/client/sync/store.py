@@ -3,9 +3,10 @@
 import asyncio
 import atexit
 import math
+import sys
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any, Self
@@ -13,11 +14,13 @@ from typing import Any, Self
 from forebay.client.errors import ClientError
 from forebay.client.secret import choose_host, read_secret
 from forebay.client.settings import ConsumeSettings, PublishSettings
-from forebay.client.store.client import DEFAULT_PREFETCH, Store, make_message
+from forebay.client.store.client import BROWSE_PAGE_SIZE, DEFAULT_PREFETCH, Store, make_message
 from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.messages import serialized_chunks
 from forebay.client.store.publisher import Publisher
+from forebay.client.store.selector import Selector
+from forebay.client.store.target import PublishTarget
 from forebay.client.store.topology import Arguments
 from forebay.client.store.worker import Handler, is_async
 from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient
@@ -454,17 +457,61 @@ class SyncStore(SyncClient[Store]):
         """Remove and return messages without waiting. See `Store.get`."""
         return self._call(lambda store: store.get(queue, count))
 
-    def browse(self, queue: str, position: int = 0) -> Iterator[pb.Delivery]:
+    def browse(self, queue: str, position: int = 0, *, select: Selector | None = None) -> Iterator[pb.Delivery]:
         """Iterate over a queue's messages without removing them. See `Store.browse`."""
-        return self._iterate(lambda store: store.browse(queue, position))
+        if select is None:
+            return self._iterate(lambda store: store.browse(queue, position))
+        pages = self._steps(lambda store: store._find(queue, select, position, BROWSE_PAGE_SIZE))
+        return (delivery for page in pages for delivery in page)
 
     def errors(self, queue: str) -> list[pb.ErrorGroup]:
         """Group a queue's dead letters and failed messages by their latest error. See `Store.errors`."""
         return self._call(lambda store: store.errors(queue))
 
-    def purge(self, queue: str) -> int:
-        """Delete a queue's ready messages, and return their number. See `Store.purge`."""
-        return self._call(lambda store: store.purge(queue))
+    def purge(self, queue: str, *, select: Selector | None = None) -> int:
+        """Delete a queue's ready messages, or the selected ones, and return their number. See `Store.purge`."""
+        if select is None:
+            return self._call(lambda store: store.purge(queue))
+        return sum(step.done for step in self._steps(lambda store: store.purge_steps(queue, select)))
+
+    def count_messages(self, queue: str, select: Selector) -> int:
+        """Count the messages that `purge` would delete with a selector. See `Store.count_messages`."""
+        return sum(step.done for step in self._steps(lambda store: store.purge_steps(queue, select, dry_run=True)))
+
+    def replay(self, queue: str, select: Selector, *, to_queue: str = "", limit: int | None = None) -> int:
+        """Return selected dead letters to the queues that they came from, and count them. See `Store.replay`."""
+        target = PublishTarget(queue=to_queue)
+        return sum(step.done for step in self._steps(lambda store: store.replay_steps(queue, select, target, limit)))
+
+    def trace(self, queue: str, select: Selector | None = None, *, bodies: bool = False) -> Iterator[pb.TraceResponse]:
+        """Follow what happens to a queue's messages. The wait for an event has no timeout. See `Store.trace`."""
+        return self._steps(lambda store: store.trace(queue, select, bodies=bodies), is_endless=True)
+
+    def _steps[T](self, start: Callable[[Store], AsyncGenerator[T]], *, is_endless: bool = False) -> Iterator[T]:
+        """Run a long operation, with the client's timeout for each of its steps, or only the first if `is_endless`."""
+        steps: AsyncGenerator[T] | None = None
+        running = asyncio.Lock()
+
+        async def advance() -> T | None:
+            nonlocal steps
+            async with running:
+                steps = steps or start(self._connected())
+                return await anext(steps, None)
+
+        async def close() -> None:
+            async with running:  # After Ctrl-C, the step may still be ending.
+                if steps:
+                    await steps.aclose()
+
+        try:
+            step = self._run(advance)
+            while step is not None:
+                yield step
+                step = LOOP.run(advance, None) if is_endless else self._run(advance)
+        finally:
+            if not sys.is_finalizing():  # The background loop no longer runs then.
+                with suppress(ClientError):
+                    LOOP.run(close, self._timeout)
 
     def resend(self, queue: str = "amq.set-aside", *, source: str = "") -> int:
         """Retry the dead letters that could not be routed, which the Store keeps in `amq.set-aside`.

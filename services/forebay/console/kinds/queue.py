@@ -28,9 +28,10 @@ from forebay.console.kinds.messages import (
     publish,
     purge,
     queue_name,
-    replay,
 )
 from forebay.console.kinds.repairs import DELETE_QUEUE
+from forebay.console.kinds.selected_messages import DELETE_SELECTED, TRACE, replay
+from forebay.console.kinds.selector_fields import SELECTOR_FIELDS
 from forebay.console.metrics import Metric
 from forebay.console.model import Item
 from forebay.console.source import Ref
@@ -87,7 +88,7 @@ def facts(item: Item) -> dict[str, Cell]:
         "Durable": "yes" if status.durable else "no",
         "Claimed by": status.claimed_by,
         "Size": Number(status.message_bytes, "bytes"),
-        "Oldest message": format_time(status.head_time.seconds),
+        "Oldest message": format_time(status.oldest_time.seconds or status.head_time.seconds),
         "Waiting for their commit": status.arriving or "",
         "Waiting for their ordering key": status.waiting_for_key or "",
         "Waiting for redelivery": status.delayed or "",
@@ -190,7 +191,7 @@ QUEUE = Kind(
             "Browse",
             browse,
             "Browsing neither removes nor redelivers messages. It includes unacknowledged ones.",
-            [POSITION],
+            [POSITION, *SELECTOR_FIELDS],
             read_only=True,
         ),
         Action(
@@ -200,6 +201,7 @@ QUEUE = Kind(
             "The dead letters in this queue, and the messages that await a retry, grouped by their latest error.",
             read_only=True,
         ),
+        TRACE,
         Action("download", "Download", download, "Save a body.", read_only=True, offered=lambda _: False),
         replace(PUBLISH, initial=example_address),
         Action(
@@ -207,9 +209,11 @@ QUEUE = Kind(
             "Replay dead letters",
             replay,
             "Return the dead letters at the head of this queue to the queues that dead-lettered them. Each is "
-            "removed here once it is confirmed. The replay stops at the first message that is not a dead letter.",
-            [COUNT, TO_QUEUE],
+            "removed here once it is confirmed. The replay stops at the first message that is not a dead letter. "
+            "If you select messages with the other fields, only those are replayed, wherever they are.",
+            [COUNT, TO_QUEUE, *SELECTOR_FIELDS],
         ),
+        DELETE_SELECTED,
         Action(
             "purge",
             "Purge",

@@ -21,7 +21,8 @@ async def browse(
     The page has at most `count` messages and `max_bytes`, but at least one message if any is left. The result's `next`
     is a sequence number.
     """
-    candidates = [*stages.q4, *stages.q3, *pending, *stages.q2, *stages.q1]
+    in_memory = stages.q4, stages.q3, pending, stages.q2, stages.q1
+    candidates = [run for runs in in_memory for run in runs.starting_at(seq, count + 1)]
     delta = stages.delta
     parked = _leading(pending.parked.within(range(seq, 1 << 64)), count + 1)
     if delta.count and total(_first((run for run in candidates if run.first < delta.start), seq, count + 1)) <= count:

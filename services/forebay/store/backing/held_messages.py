@@ -34,6 +34,11 @@ class HeldMessages:
         """The number of runs (batches of consecutive messages) in which the held messages are kept."""
         return len(self._runs)
 
+    def starting_at(self, seq: int, runs: int) -> list[Run]:
+        """Return the first `runs` batches that have a message with a sequence number of at least `seq`."""
+        at = bisect_left(self._runs, seq, key=lambda run: run.last)
+        return self._runs[at : at + runs]
+
     def add(self, run: Run) -> None:
         """Add a batch of consecutive messages that has been fetched."""
         if not self._firsts or run.first > self._firsts[-1]:
@@ -120,9 +125,7 @@ class HeldMessages:
 
     def _overlapping_runs(self, seqs: range) -> Iterator[range]:
         at = max(0, bisect_right(self._firsts, seqs.start) - 1)
-        for run in self._runs[at:]:
-            if run.first >= seqs.stop:
-                return
+        for run in self._runs[at : bisect_left(self._firsts, seqs.stop)]:
             part = range(max(run.first, seqs.start), min(run.last + 1, seqs.stop))
             if part:
                 yield part

@@ -3,6 +3,7 @@
 from bisect import bisect_left, bisect_right
 from collections import deque
 from collections.abc import Iterator, Sequence
+from itertools import islice
 
 from forebay.store.backing.run import Run
 
@@ -43,6 +44,11 @@ class RunQueue:
     def last(self) -> int:
         """The highest sequence number. The queue must not be empty."""
         return self._runs[-1].last
+
+    def starting_at(self, seq: int, runs: int) -> Iterator[Run]:
+        """Yield the first `runs` batches that have a message with a sequence number of at least `seq`."""
+        at = bisect_left(self._runs, seq, key=lambda run: run.last)
+        return islice(self._runs, at, at + runs)
 
     def append(self, run: Run) -> None:
         """Add a message batch at the tail."""

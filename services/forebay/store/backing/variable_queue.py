@@ -287,6 +287,10 @@ class VariableQueue:
         """
         return any(self._pending.overlapping(range(seq, seq + 1)))
 
+    def without_held(self, wanted: Sequence[range]) -> list[range]:
+        """Return these ranges of sequence numbers without the messages for which `is_held` is true."""
+        return list(self._pending.without(wanted))
+
     def park(self, span: Span) -> None:
         """Keep unacknowledged messages only on disk, to free memory.
 
@@ -408,6 +412,17 @@ class VariableQueue:
         """Return the first ready message, possibly without its content, or None."""
         head = self._stages.head
         return head.part(0, 1) if head else None
+
+    def oldest(self) -> tuple[int, bytes | None] | None:
+        """Return the sequence number of the oldest ready or unacknowledged message, and its content if in memory.
+
+        Messages that were handed to `shelf` do not count.
+        """
+        runs = filter(None, (self._stages.head, next(iter(self._pending), None)))
+        found = [(run.first, run.contents[0] if run.contents else None) for run in runs]
+        if parked := next(self._pending.parked.within(range(_ALL)), None):
+            found.append((parked.start, None))
+        return min(found, key=lambda message: message[0], default=None)
 
     def first_run(self) -> Run | None:
         """Return the whole batch of messages at the head of the queue, possibly without contents, or None."""

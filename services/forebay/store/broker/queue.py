@@ -1,12 +1,14 @@
 """A queue as the protocols see it."""
 
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import AbstractContextManager
 from typing import Protocol
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import Run as Run
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.queue_status import QueueCounters
+from forebay.store.queueing.selection.trace import Trace
 from forebay.store.queueing.spec import QueueSpec
 
 
@@ -98,6 +100,24 @@ class Queue(Protocol):
 
         The deletion is durable on return.
         """
+        ...
+
+    async def find(self, request: pb.FindRequest, count: int) -> pb.FindResponse:
+        """Search a part of the queue, and return up to `count` matching messages without removing them."""
+        ...
+
+    async def delete_messages(
+        self, request: pb.DeleteMessagesRequest, on_deleted: Callable[[Iterable[pb.Message]], None]
+    ) -> pb.DeleteMessagesResponse:
+        """Delete or count the matching messages in a part of the queue; the deletion is durable on return."""
+        ...
+
+    def tracing(self, trace: Trace) -> AbstractContextManager[None]:
+        """Report what happens to the queue's messages to `trace` during the `with` block."""
+        ...
+
+    async def read_oldest(self) -> None:
+        """Read the oldest message if it is only on disk, so that `status` has its time."""
         ...
 
     async def truncate(self, max_bytes: int) -> None:

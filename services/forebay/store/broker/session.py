@@ -316,6 +316,19 @@ class Session:
 
         return await shielded(purge_and_record())  # A client that hangs up is logged too.
 
+    async def delete_messages(self, request: pb.DeleteMessagesRequest) -> pb.DeleteMessagesResponse:
+        """Delete or count the selected messages in a part of a queue, and log a deletion."""
+        queue = self.inspect(request.queue)
+        on_deleted = self.broker.delayed_bytes.release if queue.spec.delays else lambda _: None
+
+        async def delete_and_record() -> pb.DeleteMessagesResponse:
+            response = await queue.delete_messages(request, on_deleted)
+            if response.deleted and not request.dry_run:
+                self.record("messages deleted", queue=queue.spec.name, messages=response.deleted)
+            return response
+
+        return await shielded(delete_and_record())
+
     # Exchanges
     async def declare_exchange(self, exchange: pb.Exchange) -> None:
         """Create an exchange, or check that the existing one is equivalent."""

@@ -34,6 +34,7 @@ from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.grpc.reply_queues import open_reply_queue
 from forebay.store.grpc.send_call import SendCall
 from forebay.store.grpc.sessions import MqttSessions
+from forebay.store.grpc.trace_stream import TraceStreams
 from forebay.store.listeners.connections import Connections
 from forebay.store.listeners.grpc_connections import client_address
 from forebay.store.listeners.traffic import Traffic
@@ -89,6 +90,7 @@ class StoreServicer(GeneratedServicer):
         self._losses = losses
         self._publishing: set[PublishStream | SendCall] = set()
         self._consuming: set[ConsumeStream] = set()
+        self._traces = TraceStreams()
         self._blocked = ""
         self._ending = asyncio.Event()
 
@@ -99,6 +101,7 @@ class StoreServicer(GeneratedServicer):
             publishing.end()
         for consuming in self._consuming:
             consuming.end()
+        self._traces.end(shutdown_error())
 
     def block(self, reason: str) -> None:
         """Block all publishers for a reason, or unblock them if the reason is empty."""
@@ -199,6 +202,27 @@ class StoreServicer(GeneratedServicer):
         session = self._session(context)
         return pb.PurgeResponse(removed=await session.purge(session.inspect(request.queue)))
 
+    async def Find(self, request: pb.FindRequest, context: Context) -> pb.FindResponse:
+        """Return the messages that match a selector, without removing them."""
+        count = checked_count("count", request.count, DEFAULT_BROWSE_COUNT)
+        return await self._session(context).inspect(request.queue).find(request, count)
+
+    async def DeleteMessages(self, request: pb.DeleteMessagesRequest, context: Context) -> pb.DeleteMessagesResponse:
+        """Delete or count the messages that match a selector."""
+        return await self._session(context).delete_messages(request)
+
+    async def Trace(self, request: pb.TraceRequest, context: Context) -> AsyncIterator[pb.TraceResponse]:
+        """Stream what happens to the messages of a queue."""
+        session = self._session(context)
+        if self._ending.is_set():
+            raise shutdown_error()
+        queue = session.inspect(request.queue)
+        with counted_stream(self._connections, session.principal):
+            send_heartbeats(context, pb.TraceResponse)
+            async with aclosing(self._traces.run(queue, request, session.principal)) as responses:
+                async for response in responses:
+                    yield response
+
     async def Resend(self, request: pb.ResendRequest, context: Context) -> pb.ResendResponse:
         """Resend dead letters that were kept because no target had accepted them."""
         count = checked_count("count", request.count, MAX_COUNT)
@@ -216,6 +240,7 @@ class StoreServicer(GeneratedServicer):
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
         """Return the details of a queue."""
         session = self._session(context)
+        await session.inspect(request.queue).read_oldest()
         return session.broker.describe_queue(session.inspect(request.queue))
 
     async def GetStore(self, request: pb.GetStoreRequest, context: Context) -> pb.GetStoreResponse:

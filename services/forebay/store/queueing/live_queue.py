@@ -51,6 +51,7 @@ from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.dispatcher import DeliveryDispatcher
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.store.queueing.length_limiter import LengthLimiter
+from forebay.store.queueing.oldest_message import OldestMessage
 from forebay.store.queueing.publishing import admission
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.dedup import NUMBER_REUSED
@@ -68,6 +69,7 @@ from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 from forebay.store.queueing.queue_status import QueueCounters
+from forebay.store.queueing.selection.trace import Action
 from forebay.store.queueing.shedding import Shedder
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.queueing.timer import Timer
@@ -194,6 +196,7 @@ class LiveQueue:
         indexes = [level.index for level in self._built_in_levels if isinstance(level.index, LoggedIndex)]
         self._moves = QueueMoves(self, self.core, indexes, links.moves, committer.followers)
         self._unclaimed_spec = spec
+        self.oldest = OldestMessage(self.core)
         self.claim = QueueClaim(self.core, on_change=self._claim_changed)
         self.dead_letters = DeadLetterPublisher(
             self.core,
@@ -342,6 +345,12 @@ class LiveQueue:
                 confirm.note(admitted.kept, CONFIRMED)
             if core.spec.deduplication_window_ms and incoming.has_ids:
                 self._remember_ids(incoming, admitted.kept, arrivals)
+        if core.traces:
+            self._trace_unstored(admitted, incoming)
+        self._answer_unstored(admitted, incoming, confirm)
+
+    def _answer_unstored(self, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
+        counters = self.core.counters
         if admitted.duplicates or admitted.repeated:
             self._confirm_duplicates(admitted, confirm)
         if admitted.expired:
@@ -353,6 +362,15 @@ class LiveQueue:
             confirm.note(admitted.reused, REFUSED, NUMBER_REUSED)
         if admitted.refused:
             self._refuse(admitted, incoming, confirm)
+
+    def _trace_unstored(self, admitted: Admission, incoming: IncomingBatch) -> None:
+        for action, positions in (
+            (Action(pb.TRACE_KIND_DUPLICATE), [*admitted.duplicates, *(admitted.repeated or ())]),
+            (Action(pb.TRACE_KIND_DROPPED, reason=deaths.EXPIRED), admitted.expired),
+            (Action(pb.TRACE_KIND_REFUSED, error=NUMBER_REUSED), admitted.reused),
+            (Action(pb.TRACE_KIND_REFUSED, error=admitted.reason), admitted.refused),
+        ):
+            self.core.trace_contents(action, None, [incoming.contents[position] for position in positions])
 
     def _remember_ids(self, incoming: IncomingBatch, positions: Sequence[int], arrivals: Arrivals) -> None:
         has_timer = self.deduplication.remembered_ids > 0
@@ -381,7 +399,9 @@ class LiveQueue:
         core = self.core
         count = len(arrivals.ids)
         size = sum(arrivals.sizes)
-        core.backing.publish(arrivals)
+        spans = core.backing.publish(arrivals)
+        if core.traces:
+            core.trace_contents(Action(pb.TRACE_KIND_ARRIVED), spans, arrivals.contents)
         self._grew(size + MESSAGE_OVERHEAD * count + RUN_OVERHEAD)
         if incoming.letters:
             self._letters_arrived = True
@@ -406,10 +426,14 @@ class LiveQueue:
             return False
         count = len(arrivals.ids)
         size = sum(arrivals.sizes)
-        if not (ready or arrivals.expiries or arrivals.priorities) and dispatcher.pass_through(arrivals, size):
+        needs_queue = ready or arrivals.expiries or arrivals.priorities or core.traces
+        if not needs_queue and dispatcher.pass_through(arrivals, size):
             self._built_in_levels[0].count_passed(count)
             return True
-        for span in core.backing.publish(arrivals):
+        spans = core.backing.publish(arrivals)
+        if core.traces:
+            core.trace_contents(Action(pb.TRACE_KIND_ARRIVED), spans, arrivals.contents)
+        for span in spans:
             self._built_in_levels[span.level].make_ready()
         self._grew(size + MESSAGE_OVERHEAD * count + RUN_OVERHEAD)
         core.request_lazy_commit()
@@ -585,6 +609,8 @@ class LiveQueue:
             self.deduplication.close()
         self._memory.changed(self)
         self._timer.cancel()
+        for trace in self.core.traces:
+            trace.fail(UnavailableError(f"queue {self.core.spec.name} stopped: start the trace again"))
         self._committer.leave(self)
         waiters, self._committing = self._committing + self.core.take_waiters(), []
         for waiter in waiters:
@@ -699,6 +725,9 @@ class LiveQueue:
         core.counters.delivered += total(taken)
         core.counters.acked += total(taken)
         core.counters.auto_acked += total(taken)
+        if core.traces:
+            core.trace(Action(pb.TRACE_KIND_DELIVERED), taken)
+            core.trace(Action(pb.TRACE_KIND_ACKED), taken)
         core.ack(spans_of(taken))
         return taken
 
@@ -736,6 +765,8 @@ class LiveQueue:
             await self._change_order()
             await self._warm()
             await self._empty_unused()
+            if self.oldest.needs_reading:
+                await self.oldest.read()
             self._memory.changed(self)
             self._arm()
 

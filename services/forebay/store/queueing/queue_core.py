@@ -13,6 +13,7 @@ from forebay.store.queueing.delivery.back_of_queue import BackOfQueue
 from forebay.store.queueing.limits import QueueDepth
 from forebay.store.queueing.message_errors import MessageErrors
 from forebay.store.queueing.queue_status import QueueCounters
+from forebay.store.queueing.selection.trace import Action, Trace, TracedBatch
 from forebay.store.queueing.spec import QueueSpec
 
 MESSAGE_OVERHEAD = 200
@@ -65,6 +66,8 @@ class QueueCore:
         They are notified after the urgent ones in `waiting`.
         """
         self.errors = MessageErrors(backing, durable=spec.durable)
+        self.traces: tuple[Trace, ...] = ()
+        """The running traces. Check that there are any before calling `trace`, so that they cost nothing otherwise."""
         self.back = BackOfQueue()
         """Requeued messages that wait behind the others.
 
@@ -156,6 +159,25 @@ class QueueCore:
         if self.errors.by_message:
             self.errors.forget(spans)
         self.request_lazy_commit()
+
+    def trace(self, action: Action, runs: Sequence[Run]) -> None:
+        """Tell the running traces what has happened to stored messages."""
+        for run in runs:
+            position = self.backing.position(run.span)
+            self._add_to_traces(TracedBatch(action, self.now_ms, position, len(run), run.contents, run.deliveries))
+
+    def trace_contents(self, action: Action, spans: Sequence[Span] | None, contents: Sequence[bytes]) -> None:
+        """Like `trace`, for serialized messages in the order of `spans`, which is None if they are not stored."""
+        if spans is None and contents:
+            self._add_to_traces(TracedBatch(action, self.now_ms, None, len(contents), contents))
+        at = 0
+        for span in spans or ():
+            part = contents[at : (at := at + span.count)]
+            self._add_to_traces(TracedBatch(action, self.now_ms, self.backing.position(span), span.count, part))
+
+    def _add_to_traces(self, batch: TracedBatch) -> None:
+        for trace in self.traces:
+            trace.add(batch)
 
     def begin_dead_lettering(self, runs: Sequence[Run]) -> None:
         """Count messages that were taken from the queue as awaiting dead-lettering."""

@@ -43,6 +43,10 @@ from forebay.store.queueing.message_states import count_messages
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
+from forebay.store.queueing.selection import deletion
+from forebay.store.queueing.selection.matching import Matcher
+from forebay.store.queueing.selection.search import Search
+from forebay.store.queueing.selection.trace import Trace
 from forebay.store.queueing.shedding import SourceOf
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication.primary.followers import Followers
@@ -55,6 +59,8 @@ log = structlog.stdlib.get_logger(__name__)
 
 RESTART = BackoffSettings(first=0.1, max_delay=30.0)
 RETRY_SECONDS = 1.0
+OLDEST_SECONDS = 0.5
+"""Seconds for which a request for the status waits for the oldest message to be read."""
 
 
 class _CrashGuard:
@@ -280,6 +286,8 @@ class QueueProcess:
         """
         with suppress(UnavailableError), self.running() as live:
             live.dispatcher.dismiss_all(not_found(self.spec.name))
+            for trace in live.core.traces:  # Permissions depend on the name.
+                trace.fail(not_found(self.spec.name))
 
     async def _end(self) -> None:
         if self._task:
@@ -473,6 +481,43 @@ class QueueProcess:
             removed = await live.purge()
             await live.committed(removals_only=True)
             return removed
+
+    async def find(self, request: pb.FindRequest, count: int) -> pb.FindResponse:
+        """Search a part of the queue, and return up to `count` matching messages without removing them."""
+        matcher = Matcher(request.selector)
+        with self._call() as live:
+            return await Search(live.core.backing, self.browse, matcher, request.position, request.ends).find(count)
+
+    async def delete_messages(
+        self, request: pb.DeleteMessagesRequest, on_deleted: deletion.OnDeleted
+    ) -> pb.DeleteMessagesResponse:
+        """Delete or count the matching messages in a part of the queue; the deletion is durable on return."""
+        matcher = deletion.checked_matcher(request)
+        with self._call() as live:
+            live.claim.check_unclaimed()
+            search = Search(live.core.backing, self.browse, matcher, request.position, request.ends)
+            response = await deletion.delete(live, search, request, on_deleted)
+            if not request.dry_run:
+                await live.committed(removals_only=True)
+            return response
+
+    @contextmanager
+    def tracing(self, trace: Trace) -> Iterator[None]:
+        """Report what happens to the queue's messages to `trace` during the `with` block."""
+        with self.running() as live:
+            core = live.core
+        core.traces += (trace,)
+        try:
+            yield
+        finally:
+            core.traces = tuple(other for other in core.traces if other is not trace)
+
+    async def read_oldest(self) -> None:
+        """Read the oldest message if it is only on disk, so that `status` has its time."""
+        # The status is needed most when the disk or memory is in trouble, so it does not wait for long.
+        with suppress(UnavailableError), self._call() as live, suppress(TimeoutError):
+            async with asyncio.timeout(OLDEST_SECONDS):
+                await live.oldest.read()
 
     async def truncate(self, max_bytes: int) -> None:
         """Drop the oldest messages until the ready ones have at most `max_bytes`."""
@@ -719,6 +764,8 @@ class QueueProcess:
             count_messages(status, live.core, live.dispatcher.redelivery)
             order = live.dispatcher.order
             queue_status.fill_head_time(status, live.core.backing.head() if order is None else order.oldest())
+            if taken_ms := live.oldest.taken_ms():
+                status.oldest_time.FromMilliseconds(taken_ms)
             status.waiting_for_key = live.dispatcher.waiting_for_key
             status.blocked_key_seconds = live.dispatcher.blocked_key_seconds
             status.dead_letter_problem = live.dead_letters.problem

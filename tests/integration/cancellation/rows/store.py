@@ -1,10 +1,20 @@
 """A Store's client, and the clients of the APIs that all services share."""
 
 import asyncio
-from contextlib import asynccontextmanager
+from contextlib import aclosing, asynccontextmanager
 from unittest.mock import patch
 
-from forebay.client import ConfigClient, Consumer, Delivery, LifecycleClient, Publisher, Store, Worker, make_message
+from forebay.client import (
+    ConfigClient,
+    Consumer,
+    Delivery,
+    LifecycleClient,
+    Publisher,
+    Selector,
+    Store,
+    Worker,
+    make_message,
+)
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.config.document import ConfigDocument
 from integration.cancellation.matrix import Rows, World, open_calls
@@ -126,6 +136,20 @@ async def claim(world):
     await world.store.release("claimed")
 
 
+@ROWS.add(Store.replay)
+async def replay(world):
+    await world.store.publish("jobs", b"17", exchange="", message_id=world.name)
+    await world.store.replay("jobs", Selector(message_id=world.name), to_queue="log")
+
+
+@ROWS.add(Store.trace)
+async def trace(world):
+    async with aclosing(world.store.trace("log")) as responses:
+        await anext(responses)
+        await world.store.publish_message(message("log"))
+        await anext(responses)
+
+
 for call, *arguments in [
     (Store.publish, "unrouted", b"17"),
     (Store.publish_message, message("log")),
@@ -137,6 +161,7 @@ for call, *arguments in [
     (Store.browse, "claimed"),
     (Store.errors, "claimed"),
     (Store.purge, "log"),
+    (Store.count_messages, "log", Selector(position=0)),
     (Store.resend,),
     (Store.read_range, "claimed", 0, 1),
     (Store.read_range_serialized, "claimed", 0, 1),

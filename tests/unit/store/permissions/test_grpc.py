@@ -60,6 +60,11 @@ async def forward(store, user, queue="jobs", **fields):
         await anext(responses)
 
 
+async def trace(store, user, queue="jobs"):
+    async with aclosing(store.handle("Trace", pb.TraceRequest(queue=queue), user)) as responses:
+        await anext(responses)
+
+
 async def claim(store):
     return (await store.call("ClaimQueue", queue="jobs", owner="reader")).token
 
@@ -111,6 +116,9 @@ ROWS = [
     unary("Get", JOBS, ["read jobs"]),
     unary("Purge", JOBS, ["read jobs"]),
     unary("Browse", JOBS, ["read jobs"], changes=False),
+    unary("Find", JOBS, ["read jobs"], changes=False),
+    unary("DeleteMessages", JOBS | {"selector": {"positions": range(10)}}, ["read jobs"]),
+    Row("Trace", trace, ["read jobs"], changes=False),
     unary("GetQueue", JOBS, ["read jobs"], changes=False),
     unary("GetPositions", JOBS, ["read jobs"], changes=False),
     unary("ReadRange", JOBS | {"range": {"end": 1}}, ["read jobs"], changes=False),
@@ -212,7 +220,7 @@ async def test_letters_that_are_set_aside_need_an_administrator_with_full_access
     async with store.running():
         store.session().broker.set_aside.prepare(name)
         await eventually(lambda: is_listed("admin"), every=0.001)
-        for rpc in ("GetQueue", "Browse", "Resend", "Purge"):
+        for rpc in ("GetQueue", "Browse", "Find", "Resend", "Purge"):
             await store.call(rpc, "admin", queue=name)
             for user in (*lacking, "untagged"):
                 assert not await is_listed(user)
@@ -221,6 +229,10 @@ async def test_letters_that_are_set_aside_need_an_administrator_with_full_access
         for user in (*lacking, "untagged"):
             with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
                 await forward(store, user, name)
+            with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
+                await trace(store, user, name)
+            with pytest.raises(PermissionDeniedError, match="no access to dead letters"):
+                await store.call("DeleteMessages", user, queue=name, selector={"positions": [0]})
         await forward(store, "admin", name)
         for fields in ({"forwarding": False}, {"exclusive": False}):
             with pytest.raises(NotFoundError):

@@ -43,6 +43,11 @@ FORWARD = "configure new", "read new", "write audit"
 ROWS = [
     Row("check_publish", call("check_publish", "events", "old"), table.PUBLISH, changes=False),
     Row("check_user_id", call("check_user_id", "neighbor"), ["impersonator"], changes=False, refusal="user_id is"),
+    Row(
+        "delete_messages",
+        call("delete_messages", pb.DeleteMessagesRequest(queue="jobs", selector={"positions": range(10)})),
+        ["read jobs"],
+    ),
     Row("queue", call("queue", "jobs"), ["read jobs"], changes=False),
     Row("claimable", call("claimable", "jobs"), ["read jobs"], changes=False),
     Row("inspect", call("inspect", "jobs"), ["read jobs"], changes=False),

@@ -43,6 +43,22 @@ class RequeueMode(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REQUEUE_MODE_DELAYED: _ClassVar[RequeueMode]
     REQUEUE_MODE_ORDERED: _ClassVar[RequeueMode]
 
+class TraceKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    TRACE_KIND_UNSPECIFIED: _ClassVar[TraceKind]
+    TRACE_KIND_ARRIVED: _ClassVar[TraceKind]
+    TRACE_KIND_REFUSED: _ClassVar[TraceKind]
+    TRACE_KIND_DUPLICATE: _ClassVar[TraceKind]
+    TRACE_KIND_DELIVERED: _ClassVar[TraceKind]
+    TRACE_KIND_ACKED: _ClassVar[TraceKind]
+    TRACE_KIND_REQUEUED: _ClassVar[TraceKind]
+    TRACE_KIND_REJECTED: _ClassVar[TraceKind]
+    TRACE_KIND_RELEASED: _ClassVar[TraceKind]
+    TRACE_KIND_ABANDONED: _ClassVar[TraceKind]
+    TRACE_KIND_DEAD_LETTERED: _ClassVar[TraceKind]
+    TRACE_KIND_DROPPED: _ClassVar[TraceKind]
+    TRACE_KIND_DELETED: _ClassVar[TraceKind]
+
 class BlockedCause(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     BLOCKED_CAUSE_UNSPECIFIED: _ClassVar[BlockedCause]
@@ -86,6 +102,19 @@ REQUEUE_MODE_UNSPECIFIED: RequeueMode
 REQUEUE_MODE_IMMEDIATE: RequeueMode
 REQUEUE_MODE_DELAYED: RequeueMode
 REQUEUE_MODE_ORDERED: RequeueMode
+TRACE_KIND_UNSPECIFIED: TraceKind
+TRACE_KIND_ARRIVED: TraceKind
+TRACE_KIND_REFUSED: TraceKind
+TRACE_KIND_DUPLICATE: TraceKind
+TRACE_KIND_DELIVERED: TraceKind
+TRACE_KIND_ACKED: TraceKind
+TRACE_KIND_REQUEUED: TraceKind
+TRACE_KIND_REJECTED: TraceKind
+TRACE_KIND_RELEASED: TraceKind
+TRACE_KIND_ABANDONED: TraceKind
+TRACE_KIND_DEAD_LETTERED: TraceKind
+TRACE_KIND_DROPPED: TraceKind
+TRACE_KIND_DELETED: TraceKind
 BLOCKED_CAUSE_UNSPECIFIED: BlockedCause
 BLOCKED_CAUSE_UNACKED: BlockedCause
 BLOCKED_CAUSE_DELAYED: BlockedCause
@@ -601,6 +630,123 @@ class PurgeResponse(_message.Message):
     removed: int
     def __init__(self, removed: _Optional[int] = ...) -> None: ...
 
+class Selector(_message.Message):
+    __slots__ = ("message_ids", "positions", "routing_key", "headers", "reason", "error")
+    class HeadersEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    MESSAGE_IDS_FIELD_NUMBER: _ClassVar[int]
+    POSITIONS_FIELD_NUMBER: _ClassVar[int]
+    ROUTING_KEY_FIELD_NUMBER: _ClassVar[int]
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    message_ids: _containers.RepeatedScalarFieldContainer[str]
+    positions: _containers.RepeatedScalarFieldContainer[int]
+    routing_key: str
+    headers: _containers.ScalarMap[str, str]
+    reason: DeathReason
+    error: str
+    def __init__(self, message_ids: _Optional[_Iterable[str]] = ..., positions: _Optional[_Iterable[int]] = ..., routing_key: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., error: _Optional[str] = ...) -> None: ...
+
+class FindRequest(_message.Message):
+    __slots__ = ("queue", "selector", "position", "count", "ends")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    SELECTOR_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    ENDS_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    selector: Selector
+    position: int
+    count: int
+    ends: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, queue: _Optional[str] = ..., selector: _Optional[_Union[Selector, _Mapping]] = ..., position: _Optional[int] = ..., count: _Optional[int] = ..., ends: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class FindResponse(_message.Message):
+    __slots__ = ("deliveries", "next", "ends")
+    DELIVERIES_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    ENDS_FIELD_NUMBER: _ClassVar[int]
+    deliveries: _containers.RepeatedCompositeFieldContainer[Delivery]
+    next: int
+    ends: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., next: _Optional[int] = ..., ends: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class DeleteMessagesRequest(_message.Message):
+    __slots__ = ("queue", "selector", "position", "dry_run", "ends", "taken_ms")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    SELECTOR_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    ENDS_FIELD_NUMBER: _ClassVar[int]
+    TAKEN_MS_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    selector: Selector
+    position: int
+    dry_run: bool
+    ends: _containers.RepeatedScalarFieldContainer[int]
+    taken_ms: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, queue: _Optional[str] = ..., selector: _Optional[_Union[Selector, _Mapping]] = ..., position: _Optional[int] = ..., dry_run: _Optional[bool] = ..., ends: _Optional[_Iterable[int]] = ..., taken_ms: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class DeleteMessagesResponse(_message.Message):
+    __slots__ = ("deleted", "held", "next", "ends")
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    ENDS_FIELD_NUMBER: _ClassVar[int]
+    deleted: int
+    held: int
+    next: int
+    ends: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, deleted: _Optional[int] = ..., held: _Optional[int] = ..., next: _Optional[int] = ..., ends: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class TraceRequest(_message.Message):
+    __slots__ = ("queue", "selector", "bodies")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    SELECTOR_FIELD_NUMBER: _ClassVar[int]
+    BODIES_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    selector: Selector
+    bodies: bool
+    def __init__(self, queue: _Optional[str] = ..., selector: _Optional[_Union[Selector, _Mapping]] = ..., bodies: _Optional[bool] = ...) -> None: ...
+
+class TraceResponse(_message.Message):
+    __slots__ = ("events", "missed")
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    MISSED_FIELD_NUMBER: _ClassVar[int]
+    events: _containers.RepeatedCompositeFieldContainer[TraceEvent]
+    missed: int
+    def __init__(self, events: _Optional[_Iterable[_Union[TraceEvent, _Mapping]]] = ..., missed: _Optional[int] = ...) -> None: ...
+
+class TraceEvent(_message.Message):
+    __slots__ = ("kind", "time_ms", "position", "message_id", "routing_key", "deliveries", "consumer", "error", "reason", "body")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
+    ROUTING_KEY_FIELD_NUMBER: _ClassVar[int]
+    DELIVERIES_FIELD_NUMBER: _ClassVar[int]
+    CONSUMER_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    kind: TraceKind
+    time_ms: int
+    position: int
+    message_id: str
+    routing_key: str
+    deliveries: int
+    consumer: str
+    error: str
+    reason: DeathReason
+    body: bytes
+    def __init__(self, kind: _Optional[_Union[TraceKind, str]] = ..., time_ms: _Optional[int] = ..., position: _Optional[int] = ..., message_id: _Optional[str] = ..., routing_key: _Optional[str] = ..., deliveries: _Optional[int] = ..., consumer: _Optional[str] = ..., error: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., body: _Optional[bytes] = ...) -> None: ...
+
 class ResendRequest(_message.Message):
     __slots__ = ("queue", "source_queue", "count")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
@@ -806,7 +952,7 @@ class BlockedKey(_message.Message):
     def __init__(self, key: _Optional[str] = ..., waiting: _Optional[int] = ..., seconds: _Optional[float] = ..., cause: _Optional[_Union[BlockedCause, str]] = ..., consumer: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "blocked_key_seconds", "remembered_ids", "deduplication_problem", "paused")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "blocked_key_seconds", "remembered_ids", "deduplication_problem", "paused", "oldest_time")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -841,6 +987,7 @@ class QueueStatus(_message.Message):
     REMEMBERED_IDS_FIELD_NUMBER: _ClassVar[int]
     DEDUPLICATION_PROBLEM_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_TIME_FIELD_NUMBER: _ClassVar[int]
     name: str
     uid: str
     state: QueueState
@@ -875,7 +1022,8 @@ class QueueStatus(_message.Message):
     remembered_ids: int
     deduplication_problem: str
     paused: bool
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., blocked_key_seconds: _Optional[float] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ..., paused: _Optional[bool] = ...) -> None: ...
+    oldest_time: _timestamp_pb2.Timestamp
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., blocked_key_seconds: _Optional[float] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ..., paused: _Optional[bool] = ..., oldest_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
 
 class EffectiveSetting(_message.Message):
     __slots__ = ("name", "value", "source")

@@ -59,6 +59,21 @@ class StoreServiceStub:
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.PurgeRequest.SerializeToString,
                 response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.PurgeResponse.FromString,
                 _registered_method=True)
+        self.Find = channel.unary_unary(
+                '/forebay.store.v1.StoreService/Find',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.FindRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.FindResponse.FromString,
+                _registered_method=True)
+        self.DeleteMessages = channel.unary_unary(
+                '/forebay.store.v1.StoreService/DeleteMessages',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesResponse.FromString,
+                _registered_method=True)
+        self.Trace = channel.unary_stream(
+                '/forebay.store.v1.StoreService/Trace',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.TraceRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.TraceResponse.FromString,
+                _registered_method=True)
         self.Resend = channel.unary_unary(
                 '/forebay.store.v1.StoreService/Resend',
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ResendRequest.SerializeToString,
@@ -262,6 +277,33 @@ class StoreServiceServicer:
     def Purge(self, request, context):
         """Deletes all messages of a queue except unacknowledged ones.
         Repeat: also deletes the messages that were published since. Deadline: a purge that has begun continues.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Find(self, request, context):
+        """Returns the messages of a queue that match a selector, without removing them. One call searches a part of the queue.
+        Repeat: safe. Deadline: leaves nothing behind.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def DeleteMessages(self, request, context):
+        """Deletes or counts the ready and delayed messages of a queue that match a selector. The others keep their order and
+        their delivery counts. One call searches a part of the queue.
+        Repeat: safe with `ends`; otherwise it also deletes the matches that were published since.
+        Deadline: a deletion that has begun continues.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Trace(self, request, context):
+        """Streams what happens to the messages of a queue from now on. If the client reads too slowly, events are dropped and
+        counted. The stream ends with UNAVAILABLE when the queue stops.
+        Repeat: safe. Deadline: ends the trace.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -520,6 +562,21 @@ def add_StoreServiceServicer_to_server(servicer, server):
                     servicer.Purge,
                     request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.PurgeRequest.FromString,
                     response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.PurgeResponse.SerializeToString,
+            ),
+            'Find': grpc.unary_unary_rpc_method_handler(
+                    servicer.Find,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.FindRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.FindResponse.SerializeToString,
+            ),
+            'DeleteMessages': grpc.unary_unary_rpc_method_handler(
+                    servicer.DeleteMessages,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesResponse.SerializeToString,
+            ),
+            'Trace': grpc.unary_stream_rpc_method_handler(
+                    servicer.Trace,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.TraceRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.TraceResponse.SerializeToString,
             ),
             'Resend': grpc.unary_unary_rpc_method_handler(
                     servicer.Resend,
@@ -827,6 +884,87 @@ class StoreService:
             '/forebay.store.v1.StoreService/Purge',
             forebay_dot_store_dot_v1_dot_store__pb2.PurgeRequest.SerializeToString,
             forebay_dot_store_dot_v1_dot_store__pb2.PurgeResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Find(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/Find',
+            forebay_dot_store_dot_v1_dot_store__pb2.FindRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.FindResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def DeleteMessages(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/DeleteMessages',
+            forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Trace(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_stream(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/Trace',
+            forebay_dot_store_dot_v1_dot_store__pb2.TraceRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.TraceResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -21,6 +21,7 @@ from forebay.store.queueing.dead_letters.waiting import WaitingLetters
 from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
+from forebay.store.queueing.selection.trace import Action
 from forebay.util.qualified_names import qualify, split
 
 log = structlog.stdlib.get_logger(__name__)
@@ -97,6 +98,8 @@ class DeadLetterPublisher:
         if not (spec.has_dead_letter_target or (reason == deaths.DELIVERY_LIMIT and spec.sets_letters_aside)):
             runs, unwanted = self._rejections.split_waiting(runs) if reason != deaths.REJECTED else ((), runs)
             if unwanted:
+                if self._core.traces:
+                    self._core.trace(Action(pb.TRACE_KIND_DROPPED, reason=reason), unwanted)
                 self._remove(spans_of(unwanted), reason)
                 self._report_deleted(reason)
         if runs:
@@ -215,6 +218,8 @@ class DeadLetterPublisher:
         with self._moves.all.open() as move:
             forwarded = self._forward(self._core.spec, letters, "evicted" if batch.evicted else "held")
             leaving = {at: seqs[at] for at in forwarded.leaving()}
+            if self._core.traces:
+                self._trace(batch, letters, leaving, forwarded)
             if forwarded.join(move):
                 self._release_with(move, batch.select(list(leaving.values())))
         for outcome in WAITING:
@@ -225,6 +230,15 @@ class DeadLetterPublisher:
         self._in_flight += 1
         self._in_flight_bytes += size
         forwarded.when_final(lambda: self._guarded(lambda: self._finish(batch, leaving, size, forwarded)))
+
+    def _trace(
+        self, batch: LetterBatch, letters: Sequence[pb.Message], leaving: Mapping[int, int], forwarded: Forwarded
+    ) -> None:
+        reason = pb.DEATH_REASON_UNSPECIFIED if self._core.spec.delays else batch.cause.reason
+        for at, seq in leaving.items():
+            is_dropped = forwarded.outcomes[at] in (Outcome.DROP_CYCLING, Outcome.DROP_UNWANTED)
+            action = Action(pb.TRACE_KIND_DROPPED if is_dropped else pb.TRACE_KIND_DEAD_LETTERED, reason=reason)
+            self._core.trace_contents(action, [Span(batch.span.level, seq, 1)], [letters[at].SerializeToString()])
 
     def _finish(self, batch: LetterBatch, sent: Mapping[int, int], size: int, forwarded: Forwarded) -> None:
         """Finish a sent batch of dead letters, once their outcomes are final.

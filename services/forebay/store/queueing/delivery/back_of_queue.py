@@ -1,8 +1,10 @@
 """Puts requeued messages at the back of their queue, without writing them to disk again. No I/O."""
 
 from collections import deque
+from collections.abc import Callable, Iterator
 
 from forebay.store.backing.run import Run, Span
+from forebay.store.queueing.delivery.chosen_messages import ChosenMessages
 
 
 class BackOfQueue:
@@ -41,6 +43,17 @@ class BackOfQueue:
         `delivered` is the number of deliveries that the queue has made so far.
         """
         return self._waiting[0][0] - delivered if self._waiting else 0
+
+    def spans(self) -> Iterator[Span]:
+        """Yield the ranges of all messages at the back of the queue."""
+        return (span for _, span, _ in self._waiting or ())
+
+    def withdraw(self, chosen: ChosenMessages, size_of: Callable[[Span], int]) -> None:
+        """Forget the chosen messages. The others keep their turns."""
+        if self._waiting:
+            self._waiting = deque(chosen.without(self._waiting, size_of))
+            self.count = sum(span.count for _, span, _ in self._waiting)
+            self.size_bytes = sum(size for _, _, size in self._waiting)
 
     def take(self, delivered: float) -> list[Span]:
         """Remove and return the requeued messages that have now reached the front of the queue.

@@ -63,6 +63,7 @@ from forebay.store.queueing.delivery.uncertainty import HANDOVER_MARK, restore_b
 from forebay.store.queueing.limits import has_limit
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
+from forebay.store.queueing.selection.trace import Action
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -86,6 +87,13 @@ _UNNUMBERED = 1 << 62
 
 It is higher than any real sequence number.
 """
+_TRACE_KINDS: dict[int, pb.TraceKind] = {
+    pb.DISPOSITION_ACK: pb.TRACE_KIND_ACKED,
+    pb.DISPOSITION_REQUEUE: pb.TRACE_KIND_REQUEUED,
+    pb.DISPOSITION_REJECT: pb.TRACE_KIND_REJECTED,
+    pb.DISPOSITION_RELEASE: pb.TRACE_KIND_RELEASED,
+    RETURN: pb.TRACE_KIND_RELEASED,
+}
 
 
 @dataclass(slots=True)
@@ -750,6 +758,9 @@ class DeliveryDispatcher:
             if run.deliveries:
                 counters.redelivered += len(run) - run.deliveries.count(0)
         counters.delivered += count
+        if core.traces:
+            core.trace(Action(pb.TRACE_KIND_DELIVERED, consumer.name or consumer.peer), runs)
+            core.trace(Action(pb.TRACE_KIND_ACKED, consumer.name or consumer.peer), runs if consumer.no_ack else ())
         if consumer.no_ack:
             counters.acked += count
             counters.auto_acked += count
@@ -854,6 +865,9 @@ class DeliveryDispatcher:
         if consumer.worker_id:
             self._record_error(consumer, spans, JOB_TIMED_OUT if consumer.has_timed_out else WORKER_ENDED)
 
+    def _trace(self, kind: pb.TraceKind, consumer: Consumer, spans: Sequence[Span], error: str = "") -> None:
+        self._core.trace(Action(kind, consumer.name or consumer.peer, error), self._core.backing.held(spans))
+
     def busy_seconds(self, consumer: Consumer) -> float:
         """Return for how long a consumer's oldest unsettled delivery has been its oldest, or 0 if it has none."""
         now = self._core.clock.monotonic()
@@ -867,6 +881,8 @@ class DeliveryDispatcher:
     def _note_outcome(
         self, consumer: Consumer, spans: Sequence[Span], count: int, disposition: int, error: str, *, timed_out: bool
     ) -> None:
+        if self._core.traces:
+            self._trace(_TRACE_KINDS[disposition], consumer, spans, error or (JOB_TIMED_OUT if timed_out else ""))
         if disposition == pb.DISPOSITION_ACK:
             consumer.acked += count
         elif disposition != pb.DISPOSITION_RELEASE:
@@ -963,6 +979,8 @@ class DeliveryDispatcher:
         self.holders.pop(consumer, None)
         busy_since = self._oldest.pop(consumer, inf)
         consumer.left = True
+        if self._core.traces:
+            self._trace(pb.TRACE_KIND_ABANDONED, consumer, list(outstanding.spans))
         # The batch of a `no_ack` consumer has left the queue, so it is still sent if the stream lasts.
         if consumer.batch and not consumer.no_ack:
             redelivery.unseen(outstanding.take_from(consumer.batch_first))

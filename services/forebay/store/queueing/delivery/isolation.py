@@ -21,6 +21,7 @@ from math import inf
 
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span, spans_of
+from forebay.store.queueing.delivery.chosen_messages import ChosenMessages
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.queue_core import QueueCore
 
@@ -199,6 +200,11 @@ class Isolation:
     def due_at(self) -> float | None:
         """The monotonic time at which the next isolation ends, or None."""
         return self._ends[0] if self._ends else None
+
+    def withdraw(self, chosen: ChosenMessages) -> None:
+        """Forget the chosen messages among the waiting suspects."""
+        for position in [position for position, (span, _, _) in self.waiting.items() if chosen.overlaps(span)]:
+            self._take(position)
 
     def take_due(self, until: float) -> list[Span]:
         """Remove and return the waiting suspects whose isolation ends by the monotonic time `until`."""

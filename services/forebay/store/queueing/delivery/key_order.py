@@ -501,6 +501,20 @@ class KeyOrderedQueue(QueueProxy):
             self._note_removal(number, line)
         return runs
 
+    def is_waiting(self, level: int, seq: int) -> bool:
+        """Return whether a message is in the waiting list of its ordering key."""
+        return number_of(level, seq) in self._table
+
+    async def hold_waiting(self, level: int, seqs: Sequence[int]) -> list[Run]:
+        """Take some of these messages out of their keys' waiting lists, and return them as unacknowledged.
+
+        Repeat the call while any of them `is_waiting`.
+        """
+        async with self._loading:
+            numbers = [number_of(level, seq) for seq in seqs if self.is_waiting(level, seq)]
+            await self._load(numbers)
+            return self._hold(filter(self._parked.cache.__contains__, numbers))
+
     def _note_removal(self, number: int, line: KeyLine) -> None:
         """If a removed message was next for its ordering key, let the key's following message take its place."""
         at = bisect_left(self._due, number)

@@ -3,6 +3,7 @@
 from math import inf
 
 from forebay.store.backing.run import Run, Span
+from forebay.store.queueing.delivery.chosen_messages import ChosenMessages
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
 from forebay.util.plurals import Count
 
@@ -65,6 +66,10 @@ class OversizedMessages:
         A message is due when its retry delay or its TTL ends. The result maps each message to its size.
         """
         return self._remove([span for span, at in self._expiries.items() if min(self.due, at) <= until])
+
+    def withdraw(self, chosen: ChosenMessages) -> dict[Span, int]:
+        """Remove and return the chosen messages, with their sizes."""
+        return self._remove(list(filter(chosen.overlaps, self.sizes)))
 
     def _remove(self, spans: list[Span]) -> dict[Span, int]:
         for span in spans:

@@ -35,6 +35,7 @@ from forebay.store.backing.run import Run, Span
 from forebay.store.queueing.dead_letters import deaths
 from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.backoff import MAX_DOUBLINGS, Backoff, backoff_seconds
+from forebay.store.queueing.delivery.chosen_messages import ChosenMessages
 from forebay.store.queueing.delivery.isolation import Isolation
 from forebay.store.queueing.delivery.oversized import OversizedMessages
 from forebay.store.queueing.queue_core import QueueCore
@@ -383,6 +384,22 @@ class Redelivery:
         heaps = self._schedule, self._backing_off, self._yielding, self._postponed
         scheduled = [span for heap in heaps for _, span, _ in heap]
         return [*scheduled, *self.oversized.sizes, *(span for span, _, _ in self.isolation.waiting.values())]
+
+    def withdraw(self, chosen: ChosenMessages) -> None:
+        """End the wait of the chosen messages that are delayed or at the back of the queue, without requeuing them."""
+
+        def size_of(span: Span) -> int:
+            return sum(run.size_bytes for run in self._core.backing.held([span]))
+
+        for heap in (self._schedule, self._backing_off, self._yielding, self._postponed):
+            if taken := [part for _, span, _ in heap if chosen.overlaps(span) for part in chosen.within(span)]:
+                heap[:] = list(chosen.without(heap, size_of))
+                heapq.heapify(heap)
+                self._delayed -= sum(span.count for span in taken)
+                self._delayed_bytes -= sum(map(size_of, taken))
+        self._end_hold(self.oversized.withdraw(chosen))
+        self.isolation.withdraw(chosen)
+        self._core.back.withdraw(chosen, size_of)
 
     def release(self, until: float) -> bool:
         """Requeue the messages that `take_delayed` finds due by the monotonic time `until`.

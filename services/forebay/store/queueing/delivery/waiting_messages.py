@@ -84,6 +84,10 @@ class WaitingMessages:
         self._start = min(self._start, at)
         insort(line.waiting, number)
 
+    def __contains__(self, number: int) -> bool:
+        at = bisect_left(self._numbers, number)
+        return at < len(self._numbers) and self._numbers[at] == number and self._lines[at] is not None
+
     def size_of(self, number: int) -> int:
         """Return the size in bytes of a message that waits for its ordering key, given its message number."""
         return self._sizes[bisect_left(self._numbers, number)]

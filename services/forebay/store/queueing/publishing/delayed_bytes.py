@@ -40,6 +40,11 @@ class DelayedBytes:
 
         forwarded.listeners.append(release)
 
+    def release(self, messages: Iterable[pb.Message]) -> None:
+        """Subtract messages that were deleted from the delay queue from their virtual hosts' totals."""
+        for host, size in map(_charge, messages):
+            self.by_host[host] = max(0, self.by_host[host] - size)
+
     def measure(self, queue_bytes: int) -> Counter[str]:
         """Return the bytes of delayed messages by virtual host.
 

@@ -1,0 +1,236 @@
+"""The calls of the store client that take a selector. The Store answers them for one part of a queue at a time."""
+
+import asyncio
+from abc import abstractmethod
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
+from typing import Any, NamedTuple
+
+from grpc.aio import EOF, AioRpcError
+
+from forebay.client.failures import explain
+from forebay.client.settings import PublishSettings
+from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
+from forebay.client.store.publisher import Publisher
+from forebay.client.store.replays import is_dead_letter, replayed_message
+from forebay.client.store.selector import Selector, to_proto
+from forebay.client.store.target import PublishTarget
+from forebay.client.store.topology import TIMEOUT, TopologyCalls
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from forebay.runtime.arguments import MAX_UINT64, as_integer, as_name
+from forebay.runtime.errors import ArgumentError, UnavailableError
+from forebay.util.cancellation import shielded
+from forebay.util.qualified_names import DEFAULT_HOST
+
+REPLAY_MESSAGES = 256
+"""Number of messages that a replay publishes before it deletes them."""
+RETRY_SECONDS = 30.0
+RELEASE_SECONDS = 1.0
+"""Seconds that a replay waits for the Store to end its exclusive access."""
+
+
+class Progress(NamedTuple):
+    """What one step of a deletion or a replay has done."""
+
+    done: int
+    skipped: int
+    """Number of matches that stay: held ones in a deletion, and those that are not dead letters in a replay."""
+
+
+class SelectionCalls(TopologyCalls):
+    """A base class of `Store`, with its calls that take a selector."""
+
+    _route: PrimaryRoute
+    _chosen_host = ""
+    """The virtual host of the names that state none; empty if the client has not chosen one."""
+
+    @abstractmethod
+    def publisher(self, name: str = "", first: int | None = None, settings: PublishSettings | None = None) -> Publisher:
+        """Create a publisher."""
+
+    @abstractmethod
+    async def queue(self, name: str) -> pb.GetQueueResponse:
+        """Return a queue's status."""
+
+    async def count_messages(self, queue: str, select: Selector) -> int:
+        """Count the messages that `purge` would delete with a selector.
+
+        Args:
+            queue: Name of the queue.
+            select: The messages to count.
+
+        Returns:
+            The number of ready and delayed messages that match.
+
+        Raises:
+            NotFoundError: The queue does not exist.
+            FailedPreconditionError: The queue is claimed.
+        """
+        return sum([step.done async for step in self.purge_steps(queue, select, dry_run=True)])
+
+    async def replay(self, queue: str, select: Selector, *, to_queue: str = "", limit: int | None = None) -> int:
+        """Return selected dead letters to the queues that they came from, and delete each once it is confirmed.
+
+        The other messages keep their order and delivery counts. A replay that is interrupted loses nothing, but can
+        leave messages in both queues.
+
+        Args:
+            queue: Name of the queue with the dead letters. The replay needs exclusive access to it.
+            select: The messages to replay. Those that arrive during the replay stay.
+            to_queue: Publish to this queue instead. Only then are messages replayed that are not dead letters.
+            limit: Maximum number of messages. Default: all.
+
+        Returns:
+            The number of messages replayed.
+
+        Raises:
+            NotFoundError: The queue does not exist.
+            FailedPreconditionError: The queue has a consumer, or is claimed.
+            NotStoredError: No queue has stored a message, which then stays.
+        """
+        steps = self.replay_steps(queue, select, PublishTarget(queue=as_name("to_queue", to_queue)), limit)
+        async with aclosing(steps):
+            return sum([step.done async for step in steps])
+
+    async def trace(
+        self, queue: str, select: Selector | None = None, *, bodies: bool = False
+    ) -> AsyncGenerator[pb.TraceResponse]:
+        """Follow what happens to a queue's messages from now on, such as their arrival, delivery and settlement.
+
+        Args:
+            queue: Name of the queue.
+            select: The messages to follow. Default: all.
+            bodies: Include the first 16 KiB of each body.
+
+        Yields:
+            Batches of `events`. The first is empty, and confirms that the trace has started. `missed` counts the events
+            that the Store has dropped because they came faster than they were read.
+
+        Raises:
+            NotFoundError: The queue does not exist.
+            UnavailableError: The queue or the Store has stopped.
+        """
+        request = pb.TraceRequest(queue=as_name("queue", queue), selector=to_proto(select), bodies=bodies)
+        call = await self._open(lambda stub: stub.Trace(request))
+        try:
+            yield pb.TraceResponse()
+            while (response := await self._read(call)) is not EOF:
+                if response.events or response.missed:
+                    yield response
+        finally:
+            call.cancel()
+
+    async def _find(
+        self, queue: str, select: Selector, position: int, count: int
+    ) -> AsyncGenerator[Sequence[pb.Delivery]]:
+        """Yield the matches of each call, of which there may be none."""
+        request = pb.FindRequest(queue=as_name("queue", queue), selector=to_proto(select), count=count)
+        request.position = as_integer("position", position or 0, 0, MAX_UINT64)
+        while True:
+            response = await self._inspect(lambda stub: stub.Find(request, timeout=TIMEOUT))
+            yield response.deliveries
+            if not response.next:
+                return
+            request.position, request.ends[:] = response.next, response.ends
+
+    def purge_steps(self, queue: str, select: Selector, *, dry_run: bool = False) -> AsyncGenerator[Progress]:
+        """Delete or count the selected messages, and yield the result of each call. Internal."""
+        request = pb.DeleteMessagesRequest(queue=as_name("queue", queue), selector=to_proto(select), dry_run=dry_run)
+        return self._delete(request)
+
+    async def _delete(self, request: pb.DeleteMessagesRequest) -> AsyncGenerator[Progress]:
+        is_repeatable = request.dry_run or bool(request.taken_ms)
+        while True:
+            response = await self._call(
+                lambda stub: stub.DeleteMessages(request, timeout=TIMEOUT), is_repeatable=is_repeatable
+            )
+            yield Progress(response.deleted, response.held)
+            if not response.next:
+                return
+            request.position, request.ends[:] = response.next, response.ends
+
+    async def replay_steps(
+        self, queue: str, select: Selector, target: PublishTarget, limit: int | None, *, all_queues: bool = False
+    ) -> AsyncGenerator[Progress]:
+        """Replay the selected messages, and yield the result of each batch. Internal."""
+        if not to_proto(select).ListFields():
+            raise ArgumentError("select", "is None: give a Selector")
+        limit = None if limit is None else as_integer("limit", limit, 1)
+        # A caller that may not delete must find that out before it publishes copies.
+        await self._delete_found(queue, [pb.Delivery()], dry_run=True)
+        source = (await self.queue(queue)).status
+        host = self._chosen_host or DEFAULT_HOST
+        left = limit or source.messages
+        # The end of a consumer would erase an auto-delete queue.
+        access = nullcontext() if source.declaration.auto_delete else self._exclusive_access(queue)
+        settings = PublishSettings(retry_timeout=RETRY_SECONDS, forwarding=True)
+        async with access, self.publisher(settings=settings) as publisher:
+            async for found in self._find(queue, select, 0, REPLAY_MESSAGES):
+                usable = [each for each in found if target.route() or is_dead_letter(each.message)]
+                letters = usable[:left]
+                copies = (
+                    replayed_message(each.message, source, target, all_queues=all_queues, chosen_host=host)
+                    for each in letters
+                )
+                results = await asyncio.gather(*map(publisher.publish, copies), return_exceptions=True)
+                errors = [result if isinstance(result, BaseException) else None for result in results]
+                if confirmed := [letter for letter, error in zip(letters, errors, strict=True) if error is None]:
+                    await shielded(self._delete_found(queue, confirmed))
+                yield Progress(len(confirmed), len(found) - len(usable))
+                if error := next(filter(None, errors), None):
+                    raise error
+                if not (left := left - len(letters)):
+                    return
+
+    async def _delete_found(self, queue: str, found: Sequence[pb.Delivery], *, dry_run: bool = False) -> None:
+        selector = pb.Selector(positions=[delivery.position for delivery in found])
+        times = {delivery.message.taken_ms for delivery in found}
+        request = pb.DeleteMessagesRequest(queue=queue, selector=selector, taken_ms=times, dry_run=dry_run)
+        async for step in self._delete(request):
+            if step.skipped and not dry_run:
+                problem = f"{step.skipped} replayed messages stay in {queue}, because they are in use"
+                raise UnavailableError(f"{problem}: delete them later, since another replay would duplicate them")
+
+    @asynccontextmanager
+    async def _exclusive_access(self, queue: str) -> AsyncIterator[None]:
+        """Keep consumers and other replays away from a queue, with an exclusive consumer that has no credit."""
+        ending = asyncio.Event()
+
+        async def requests() -> AsyncIterator[pb.ConsumeRequest]:
+            start = pb.ConsumeStart(queue=queue, consumer="replay", prefetch=1, exclusive=True, forwarding=True)
+            yield pb.ConsumeRequest(start=start)
+            await ending.wait()
+
+        call = await self._open(lambda stub: stub.Consume(requests()))
+        try:
+            yield
+            ending.set()
+            with suppress(TimeoutError, UnavailableError):
+                async with asyncio.timeout(RELEASE_SECONDS):
+                    while await self._read(call) is not EOF:
+                        pass
+        finally:
+            call.cancel()
+
+    async def _open(self, start: Callable[[StoreServiceStub], Any]) -> Any:
+        """Start a streaming call, and return it once its first response has arrived. The caller must cancel it."""
+        calls: list[Any] = []
+
+        async def first_response(stub: StoreServiceStub) -> None:
+            calls.append(start(stub))
+            await calls[-1].read()
+
+        try:
+            await self._call(first_response)
+            return calls.pop()
+        finally:
+            for call in calls:
+                call.cancel()
+
+    async def _read(self, call: Any) -> Any:
+        try:
+            with cut_off():
+                return await call.read()
+        except AioRpcError as error:
+            raise explain(error, self._route.channel) from error

@@ -1,0 +1,125 @@
+"""Actions on the selected messages of a queue: replay, delete and trace."""
+
+import asyncio
+import time
+from collections.abc import AsyncGenerator
+from contextlib import aclosing, suppress
+
+from forebay.client.store.client import Store
+from forebay.client.store.selection import Progress
+from forebay.client.store.target import PublishTarget
+from forebay.client.store.trace_events import kind_name, reason_name
+from forebay.console.formats import format_time
+from forebay.console.forms import Field
+from forebay.console.kind import Action, Call, Caution
+from forebay.console.kinds import messages
+from forebay.console.kinds.messages import COUNT, MAX_REPLAY, REPLAY_SECONDS, TO_QUEUE, queue_name
+from forebay.console.kinds.selector_fields import SELECTOR_FIELDS, read_selector
+from forebay.console.source import ConsoleError
+from forebay.console.widgets import Cell, Table
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.errors import ForebayError
+from forebay.util.plurals import Count
+
+TRACE_SECONDS = 3.0
+MAX_EVENTS = 500
+EXPECTED = Field("expected", "Number of messages", "Leave it empty to count them first.")
+
+
+async def replay(call: Call) -> str:
+    """Republish the selected dead letters of a queue, or those at its head if none is selected."""
+    if (select := read_selector(call.form)) is None:
+        return await messages.replay(call)
+    limit, target = call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY), PublishTarget(queue=call.form.name(TO_QUEUE))
+    steps = call.session.client(Store).replay_steps(queue_name(call.item), select, target, limit)
+    done, skipped, is_complete = await _run(steps, "replay", time.monotonic() + REPLAY_SECONDS)
+    warning = f" Selected, but not dead letters: {skipped:,}." if skipped else ""
+    if not is_complete or done == MAX_REPLAY:
+        warning += " More may match. Replay again."
+    return (Caution if warning or not done else str)(f"Replayed: {done:,}.{warning}")
+
+
+async def delete(call: Call) -> str:
+    """Delete the selected messages of a queue, if the form states their number."""
+    if (select := read_selector(call.form)) is None:
+        raise ConsoleError("no message is selected", "Fill in a field, or use Purge to delete all messages.")
+    store, name, deadline = call.session.client(Store), queue_name(call.item), time.monotonic() + REPLAY_SECONDS
+    expected = call.form.integer(EXPECTED, 0, 1, 2**64 - 1)
+    found, held, is_complete = await _run(store.purge_steps(name, select, dry_run=True), "count", deadline)
+    if not is_complete:
+        raise ConsoleError(f"the search takes over {REPLAY_SECONDS:g} s", "Use the command `forebay store purge`.")
+    if not found:
+        raise ConsoleError("no ready or delayed message matches", _describe_held(held).strip())
+    if found != expected:
+        remedy = f"Nothing was deleted. To delete, enter {found} as the {EXPECTED.label.lower()}."
+        raise ConsoleError(f"{Count(found, 'message matches', 'messages match'):,}", remedy + _describe_held(held))
+    done, held, is_complete = await _run(store.purge_steps(name, select), "deletion", deadline)
+    warning = _describe_held(held) + ("" if is_complete else " More may match. Delete again.")
+    return (Caution if warning else str)(f"Deleted: {done:,}.{warning}")
+
+
+def _describe_held(count: int) -> str:
+    return f" Matches that stay, because they are unacknowledged or being dead-lettered: {count:,}." if count else ""
+
+
+async def _run(steps: AsyncGenerator[Progress], what: str, deadline: float) -> tuple[int, int, bool]:
+    """Add up the steps of an operation until a monotonic time. Also return whether it has finished."""
+    done = skipped = 0
+    try:
+        async with aclosing(steps):
+            async for step in steps:
+                done, skipped = done + step.done, skipped + step.skipped
+                if time.monotonic() > deadline:
+                    return done, skipped, False
+    except ForebayError as error:
+        if not done:
+            raise
+        raise ConsoleError(f"the {what} stopped after {Count(done, 'message'):,}: {error}") from error
+    return done, skipped, True
+
+
+async def trace(call: Call) -> list[Table]:
+    """Return a table of what happens to a queue's messages in the next seconds."""
+    events: list[pb.TraceEvent] = []
+    missed = 0
+    responses = call.session.client(Store).trace(queue_name(call.item), read_selector(call.form))
+    async with aclosing(responses):
+        await anext(responses)
+        with suppress(TimeoutError):
+            async with asyncio.timeout(TRACE_SECONDS):
+                async for response in responses:
+                    events += response.events
+                    missed += response.missed
+                    if len(events) >= MAX_EVENTS:
+                        break
+    rows: list[list[Cell]] = [
+        [
+            *(format_time(event.time_ms / 1000), kind_name(event).replace("_", "-")),
+            str(event.position) if event.HasField("position") else "",
+            *(event.message_id, event.routing_key, event.consumer, reason_name(event), event.error),
+        ]
+        for event in events[:MAX_EVENTS]
+    ]
+    headers = ["Time", "Event", ">Position", "Message ID", "Routing key", "Consumer", "Reason", "Error"]
+    title = f"Events ({missed:,} missed)" if missed else "Events"
+    return [Table(title, headers, rows, f"Nothing happened in {TRACE_SECONDS:g} s.", interactive=False)]
+
+
+DELETE_SELECTED = Action(
+    "delete-messages",
+    "Delete messages",
+    delete,
+    "Permanently delete the ready and delayed messages that match all fields that you fill in. The others keep their "
+    "order.",
+    [*SELECTOR_FIELDS, EXPECTED],
+    destructive=True,
+)
+TRACE = Action(
+    "trace",
+    "Trace",
+    trace,
+    f"Shows up to {MAX_EVENTS} events of the next {TRACE_SECONDS:g} seconds. To follow messages for longer, use the "
+    "command `forebay store trace`.",
+    SELECTOR_FIELDS,
+    read_only=True,
+)

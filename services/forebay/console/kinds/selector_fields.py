@@ -1,0 +1,33 @@
+"""The form fields with which the actions of a queue select messages."""
+
+from forebay.client.store.selector import REASONS, Selector
+from forebay.console.forms import Field, Form
+
+ANY = "any"
+MESSAGE_ID = Field("id", "Message ID")
+AT = Field("at", "At position")
+ROUTING_KEY = Field("key", "Routing key", "Or a dead letter's former one.")
+HEADER = Field("header", "Header", "name: value")
+REASON = Field("reason", "Dead-letter reason", choices=(ANY, *REASONS))
+ERROR = Field("error", "Error contains")
+SELECTOR_FIELDS = (MESSAGE_ID, AT, ROUTING_KEY, HEADER, REASON, ERROR)
+
+
+def selector_values(form: Form) -> dict[str, str]:
+    """Return the values of the fields that select something, by field name."""
+    values = {field.name: form.text(field) for field in SELECTOR_FIELDS}
+    return {name: text for name, text in values.items() if text and (name, text) != (REASON.name, ANY)}
+
+
+def read_selector(form: Form) -> Selector | None:
+    """Return the selector that was entered, or None if all of its fields are empty."""
+    if not (values := selector_values(form)):
+        return None
+    return Selector(
+        message_id=form.name(MESSAGE_ID) if MESSAGE_ID.name in values else None,
+        position=form.integer(AT, 0, 0, 2**64 - 1) if AT.name in values else None,
+        routing_key=form.name(ROUTING_KEY) if ROUTING_KEY.name in values else None,
+        headers=form.pairs(HEADER) or None,
+        reason=values.get(REASON.name),
+        error=values.get(ERROR.name),
+    )

@@ -1,0 +1,1 @@
+"""Finds, deletes and traces the messages of a queue that match a selector."""
