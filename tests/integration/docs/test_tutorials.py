@@ -20,7 +20,7 @@ PAGES = sorted(
     for path in (*DOCS.rglob("*.md"), *CHECKOUT.glob("examples/*/README.md"))
     if "\n## Tutorial\n" in path.read_text()
 )
-GENERAL_PAGES = [page for page in PAGES if page != "conduit/devices"]
+GENERAL_PAGES = [page for page in PAGES if page not in ("conduit/devices", "guides/incident")]
 """Those without a test of their own."""
 RESULTS = {
     "../examples/telemetry/README": "oven-3 ",
@@ -58,6 +58,13 @@ def test_tutorial_takes_a_conduit_device_from_its_key_to_its_revocation(tmp_path
     assert_shown_output("conduit/devices", "Tutorial", output)
     assert re.search(rf"{b'oven-1'.hex()} .* oven-1 ", output)
     assert not re.search(r"^/commands/\S+ \w+ (250|900)$", output, re.MULTILINE)
+
+
+@pytest.mark.external
+@pytest.mark.long("a further tutorial")
+def test_incident_guide_prints_what_the_page_shows(tmp_path):
+    output = run_isolated(shell_script("guides/incident", "Tutorial"), tmp_path)
+    assert_shown_output("guides/incident", "Tutorial", output)
 
 
 @pytest.mark.external
