@@ -10,7 +10,8 @@ from forebay.spill import SpillUnavailableError, TlsFiles
 from forebay.spill.redis import blocking_sentinels, scripts
 from forebay.spill.redis.blocking import ANSWER_TIMEOUT, BlockingClient
 from support.common.virtual_time import on_virtual_time, virtual_time
-from support.spill.fake_redis import FakeClusterNode, FakeDeployment, FakeSentinel, FakeValkey, installed
+from support.peers.valkey import SLOTS
+from support.spill.fake_redis import PORT, FakeClusterNode, FakeDeployment, FakeSentinel, FakeValkey, installed
 from support.spill.writing import write
 from unit.spill.test_reconnecting import assert_recovers, connect
 
@@ -21,6 +22,9 @@ def new_cluster(name, hosts="abc"):
         node.node_id = name and f"{name} {node.host}"
     for node in nodes:
         node.learn(*nodes)
+        if len(nodes) > 1:  # The last node is the master of the last slot.
+            node.learn(*nodes[:-1], slots=SLOTS - 1)
+            node.slots.append([SLOTS - 1, SLOTS - 1, [nodes[-1].host, PORT, nodes[-1].node_id]])
     return nodes
 
 
@@ -72,6 +76,17 @@ async def test_service_accepts_a_cluster_that_has_replaced_its_own(network, host
         for node in replacement:
             network.take_over(node.host, node)
         await assert_recovers(spill, replacement[0])
+
+
+@on_virtual_time
+async def test_only_master_is_succeeded_by_a_replica_that_it_has_not_listed(network):
+    master, replica, _ = network.own
+    for node in (master, replica):
+        node.learn(master)
+    async with connect("redis+cluster://a,b") as spill:
+        master.stop()
+        replica.learn(replica)
+        await assert_recovers(spill, replica)
 
 
 @on_virtual_time
@@ -149,6 +164,17 @@ async def test_service_follows_most_sentinels_to_a_new_deployment(sentinels):
             sentinels.take_over(host, foreign_sentinel(sentinels))
         await asyncio.sleep(5)
         await assert_recovers(spill, sentinels.hosts["foreign"])
+
+
+@on_virtual_time
+async def test_service_ignores_most_sentinels_if_their_master_does_not_exist(sentinels):
+    async with connect(sentinels.own.url()) as spill:
+        for host in ("first", "second"):
+            stale = foreign_sentinel(sentinels)
+            stale.is_master_down = True
+            sentinels.take_over(host, stale)
+        sentinels.own.master.disconnect_clients()
+        await assert_recovers(spill, sentinels.own.master)
 
 
 @pytest.fixture

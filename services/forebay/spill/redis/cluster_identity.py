@@ -88,7 +88,9 @@ class ClusterIdentity:
         of_hosts = [each for each in of_hosts if each.covered == SLOTS] or of_hosts
         agreeing = max((related(each, of_hosts) for each in of_hosts), key=len, default=[])
         # At first, the hosts that are down have no vote. Later, they may be the known cluster, which is restarting.
-        voters = len(of_hosts) if is_final and not self._known.node_ids else len(self._hosts)
+        # The only master's successor can be a replica that it never listed, so such a cluster is treated as at first.
+        masters = {master for master, *_ in self._known.servers.values()}
+        voters = len(of_hosts) if is_final and len(masters) <= 1 else len(self._hosts)
         own = related(self._known, answers.values())
         # A single host can be a reused address, so it counts only once no known node answers.
         if 2 * len(agreeing) > voters and (len(agreeing) > 1 or (is_final and not own)):

@@ -161,10 +161,11 @@ def latest(reports: Sequence[MasterReport]) -> MasterReport | None:
 def without_foreign(reports: Sequence[MasterReport], known: MasterReport | None, sentinels: int) -> list[MasterReport]:
     """Filter out the reports of another deployment's Sentinels, which have taken over an address in the URL.
 
-    The right deployment is that of more than half of the URL's `sentinels`, or else that of the last accepted report.
+    The right deployment is that of more than half of the URL's `sentinels`, if its master is up. Otherwise it is that
+    of the last accepted report.
     """
     agreeing = max(([each for each in reports if each.is_related(one)] for one in reports), key=len, default=[])
-    if 2 * len(agreeing) > (sentinels if known else len(reports)):
+    if 2 * len(agreeing) > (sentinels if known else len(reports)) and not all(each.is_down for each in agreeing):
         return agreeing
     return [each for each in reports if not known or each.is_related(known)]
 

@@ -10,6 +10,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import Protocol
 
+import structlog
 from redis.exceptions import NoPermissionError, RedisError, ResponseError
 
 from forebay.runtime import Supervisor
@@ -23,6 +24,8 @@ from forebay.spill.settings import RESTART, SpillSettings
 
 REFRESH_INTERVAL = 0.5
 """Seconds between refreshes of the slot map while it is stale or a master is unavailable."""
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class Topology(Protocol):
@@ -178,6 +181,8 @@ class ClusterTopology:
             try:
                 await self._apply(await self._fetch_slots())
             except (SpillUnavailableError, SpillCheckError) as error:
+                if self._servers and str(error) != str(self._error):
+                    log.warning("cannot update the slot map of the Redis Cluster", problem=str(error))
                 self._error = error
                 self._stale.set()
                 if not self._servers:
