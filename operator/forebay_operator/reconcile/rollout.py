@@ -39,9 +39,10 @@ def _deployed_mirrors(workload: Workload, configured: Body | None) -> int:
 
     Both the StatefulSet and the stored manifest `configured` record it, and a mirror needs both to receive messages.
     Either may be missing: a resize replaces the StatefulSet, for example. Without both, the pods themselves count.
+    The StatefulSet of a stopped Store has no replicas, which says nothing either.
     """
     counts = [configured["spec"].get("mirrors", 0)] if configured else []
-    counts += [workload.replicas - 1] if workload.statefulset else []
+    counts += [workload.replicas - 1] if workload.statefulset and workload.replicas else []
     ordinals = (int(name_of(pod).rpartition("-")[2]) for pod in workload.pods)
     return min(counts, default=max(ordinals, default=0))
 

@@ -155,6 +155,19 @@ async def test_waiting_scale_down_survives_the_loss_of_the_objects_that_record_t
     assert mirrored.sizes() == (2, 1)
 
 
+async def test_stop_and_resume_do_not_end_the_wait_of_a_scale_down(mirrored):
+    await mirrored.in_sync(1, 2)
+    mirrored.apply(store(mirrors=1))
+    await mirrored.settle()
+    statefulset = mirrored.kube.get(STATEFUL_SET, NAME)
+    mirrored.kube.put({**statefulset, "spec": {**statefulset["spec"], "replicas": 0}})
+    for ordinal in range(3):
+        mirrored.kube.remove(POD.kind, NAMESPACE, f"{NAME}-{ordinal}")
+    mirrored.restart()
+    await mirrored.settle()
+    assert mirrored.sizes() == (3, 2)
+
+
 async def test_resize_does_not_end_the_wait_of_a_scale_down(mirrored):
     await mirrored.in_sync(1, 2)
     mirrored.kube.slow.add(STATEFUL_SET.kind)
