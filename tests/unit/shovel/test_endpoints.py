@@ -9,6 +9,7 @@ import pytest
 from forebay.api.v1alpha1.shovel import RouterDestination
 from forebay.client import ArticleTooLargeError, router
 from forebay.client.conduitservice import PublishResult
+from forebay.client.conduitservice.consumer import DurableDelivery
 from forebay.client.store.target import Route
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -175,7 +176,7 @@ async def test_abandoned_send_to_a_thread_reports_only_the_handled_messages_and_
 
 @pytest.mark.parametrize("count", [1, 2, 3])
 async def test_subscription_source_acknowledges_no_further_than_the_given_samples(count):
-    delivery = SimpleNamespace(incarnation="i", uri="/a", peer_id=b"p", position=7, samples=BODIES[:3])
+    delivery = DurableDelivery("i", 7, b"p", 1, "/a", BODIES[:3])
     acknowledged = []
 
     async def read():
