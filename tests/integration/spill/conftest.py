@@ -5,7 +5,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
 
-from forebay.spill import Kind, Spill, SpillSettings, Spool, SpoolSettings
+from forebay.spill import Kind, LeaseLostError, Spill, SpillSettings, SpillUnavailableError, Spool, SpoolSettings
 from support.common.environment import CACHE
 from support.common.prerequisites import missing
 from support.peers import valkey as valkey_module
@@ -85,3 +85,17 @@ async def drain(spool: Spool, count: int = 10) -> list[bytes]:
             spool.ack([entry.id for entry in entries])
         elif not (await spool.promote(0)).done:
             return drained
+
+
+async def loaded(spill: Spill, owner: str = "peer") -> Spool:
+    spool = spill.spool(owner, FAST_ROTATION)
+    await spool.load()
+    return spool
+
+
+async def try_load(spool: Spool) -> bool:
+    try:
+        await spool.load()
+    except SpillUnavailableError, LeaseLostError:
+        return False
+    return True

@@ -8,8 +8,7 @@ import pytest
 from forebay.spill import Kind, SpillError, SpillUnavailableError, TlsFiles
 from forebay.spill.keys import OwnerKeys
 from forebay.spill.redis.blocking import BlockingClient
-from integration.spill.conftest import connect, drain
-from integration.spill.test_topologies import loaded, try_load
+from integration.spill.conftest import connect, drain, loaded, try_load
 from support.common.eventually import eventually
 from support.peers.valkey import run_cluster, run_sentinels
 from support.spill.acl import documented_user

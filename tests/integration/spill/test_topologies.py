@@ -16,13 +16,12 @@ from forebay.spill import (
     SpillCheckError,
     SpillSettingsError,
     SpillUnavailableError,
-    Spool,
     StateEvent,
     TlsFiles,
 )
 from forebay.spill.keys import OwnerKeys, hash_slot, registry_key
 from forebay.spill.timetable import Row
-from integration.spill.conftest import FAST_ROTATION, connect, contents, drain
+from integration.spill.conftest import connect, contents, drain, loaded, try_load
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.peers.valkey import (
@@ -48,12 +47,6 @@ OWNERS = [f"peer {number}" for number in range(12)]
 async def cluster() -> AsyncIterator[Cluster]:
     async with run_cluster() as nodes:
         yield nodes
-
-
-async def loaded(spill: Spill, owner: str = "peer") -> Spool:
-    spool = spill.spool(owner, FAST_ROTATION)
-    await spool.load()
-    return spool
 
 
 async def test_spools_are_distributed_over_all_cluster_masters(cluster: Cluster) -> None:
@@ -166,14 +159,6 @@ async def test_spool_fails_over_to_the_promoted_cluster_replica() -> None:
 
 async def has_backlog(server: Valkey) -> bool:
     return bool(await server.command("KEYS", "*:B:*"))
-
-
-async def try_load(spool: Spool) -> bool:
-    try:
-        await spool.load()
-    except SpillUnavailableError, LeaseLostError:
-        return False
-    return True
 
 
 async def test_cluster_url_for_a_standalone_server_is_rejected() -> None:

@@ -13,6 +13,8 @@ from forebay.cli.store.login import logged_in
 from forebay.cli.store.replay import replay_messages
 from forebay.client import NotStoredError
 from forebay.client.store.target import PublishTarget
+from forebay.console.forms import Form
+from forebay.console.kind import Caution
 from forebay.console.kinds import messages as console
 from forebay.console.source import ConsoleError
 from forebay.migration.mosquitto.database import Database, Message, Queued, Session
@@ -169,11 +171,9 @@ class ConsoleReplay(DeadLetterReplay):
 
     async def run(self):
         async with self.source.client() as store:
-            call = Mock(item=Mock(label=self._dead))
+            call = Mock(item=Mock(label=self._dead), form=Form({}))
             call.session.client.return_value = store
-            call.form.integer.return_value = console.MAX_REPLAY
             try:
-                await console.replay(call)
+                return not isinstance(await console.replay(call), Caution)
             except ConsoleError as error:
-                return "the queue is empty" in str(error)
-        return True
+                return "has no message that is ready" in str(error)

@@ -12,8 +12,8 @@ from forebay.spill.redis.blocking import ANSWER_TIMEOUT, BlockingClient
 from support.common.virtual_time import on_virtual_time, virtual_time
 from support.peers.valkey import SLOTS
 from support.spill.fake_redis import PORT, FakeClusterNode, FakeDeployment, FakeSentinel, FakeValkey, installed
+from support.spill.recovering import assert_recovers, connect
 from support.spill.writing import write
-from unit.spill.test_reconnecting import assert_recovers, connect
 
 
 def new_cluster(name, hosts="abc"):

@@ -1,32 +1,13 @@
 """A client with default timeouts finds its way back from servers that know nothing, or something outdated."""
 
 import asyncio
-import time
-from contextlib import suppress
 
 import pytest
 
-from forebay.spill import SpillSettings, SpillUnavailableError
 from support.common.virtual_time import on_virtual_time
-from support.spill import writing
 from support.spill.fake_redis import FakeClusterNode, installed
+from support.spill.recovering import assert_recovers, connect
 from support.spill.writing import write, write_for
-
-RECOVERY_SECONDS = 30
-
-
-def connect(url, **options):
-    return writing.connect(url, is_service=False, reconnect_max=SpillSettings(url).reconnect_max, **options)
-
-
-async def assert_recovers(spill, master):
-    deadline = time.monotonic() + RECOVERY_SECONDS
-    while time.monotonic() < deadline:
-        with suppress(SpillUnavailableError):
-            assert await write(spill) in master.written
-            return
-        await asyncio.sleep(1)
-    pytest.fail(f"no write has succeeded: {spill.problem}")
 
 
 @pytest.fixture

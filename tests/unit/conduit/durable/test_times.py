@@ -10,7 +10,7 @@ from forebay.conduit.durable.subscription_log import SubscriptionLog
 from forebay.protocols.conduit.subscribers import Delivery
 from forebay.spill import SpillUnavailableError
 from support.common.virtual_time import on_virtual_time
-from unit.conduit.durable.test_full_redis import STEP, FakeFullTimetable, running
+from support.conduit.fake_archive import STEP, FakeFullTimetable, running
 
 SECOND = 1_000_000
 SAMPLE = Delivery(b"peer", 1, "/press", [b"reading"])
