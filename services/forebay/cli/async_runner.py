@@ -13,7 +13,7 @@ from typing import Any
 import uvloop
 
 from forebay.client.signals import between_callbacks
-from forebay.runtime import configure_logs
+from forebay.runtime import SettingsError, configure_logs
 from forebay.util.termination import SIGNAL_EXIT_BASE, exit_now
 
 CLEANUP_SECONDS = 2.0
@@ -25,7 +25,11 @@ def run_call(command: Coroutine[Any, Any, None]) -> None:
 
     It exits soon after Ctrl-C or SIGTERM, also if the service does not answer or nobody reads the output.
     """
-    configure_logs("warning")
+    try:
+        configure_logs("warning")
+    except SettingsError:
+        command.close()  # Otherwise Python warns that it was never awaited.
+        raise
     run_loop(_terminable(command), CLEANUP_SECONDS)
 
 
