@@ -24,7 +24,12 @@ def latest_failure(delivery: pb.Delivery, queue: str = "") -> pb.Death | None:
     """
     if delivery.error:
         return pb.Death(queue=queue, error=delivery.error, consumer=delivery.consumer)
-    deaths = delivery.message.deaths
+    return reported_death(delivery.message)
+
+
+def reported_death(message: pb.Message) -> pb.Death | None:
+    """Return the latest entry of a message's dead-letter history that has an error, or else the latest entry."""
+    deaths = message.deaths
     return next((death for death in deaths if death.error), deaths[0]) if deaths else None
 
 

@@ -91,6 +91,23 @@ async def test_replay_needs_exclusive_access_and_keeps_what_no_queue_has_stored(
     assert (await ids(store, "jobs"), await ids(store, "failed", CARD)) == ("", "m0 m2 m4")
 
 
+async def test_replay_publishes_no_copy_of_a_message_that_a_client_holds(store):
+    await store.declare_queue("brief", auto_delete=True)
+    await store.publish("brief", "held", message_id="held", exchange="")
+    async with store.consume("brief") as consumer:
+        await consumer.read()
+        with pytest.raises(UnavailableError, match="1 selected message is in use in brief"):
+            await store.replay("brief", Selector(message_id="held"), to_queue="jobs")
+    assert await ids(store, "jobs") == ""
+
+
+async def test_command_refuses_to_replay_a_paused_queue(server, store):
+    server.queues["failed"]["pause"] = True
+    await server.applied()
+    result = await forebay("store", "replay", "failed", "--address", server.address)
+    assert (result.status, "failed is paused" in result.err) == (1, True)
+
+
 async def test_replay_into_its_own_queue_ends(store, monkeypatch):
     monkeypatch.setattr("forebay.client.store.selection.REPLAY_MESSAGES", 2)
     assert await store.replay("failed", Selector(headers={"half": "0"}), to_queue="failed") == 3

@@ -21,6 +21,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.arguments import MAX_UINT64, as_integer, as_name
 from forebay.runtime.errors import ArgumentError, UnavailableError
 from forebay.util.cancellation import shielded
+from forebay.util.plurals import Count
 from forebay.util.qualified_names import DEFAULT_HOST
 
 REPLAY_MESSAGES = 256
@@ -169,6 +170,8 @@ class SelectionCalls(TopologyCalls):
             async for found in self._find(queue, select, 0, REPLAY_MESSAGES):
                 usable = [each for each in found if target.route() or is_dead_letter(each.message)]
                 letters = usable[:left]
+                if letters:
+                    await self._delete_found(queue, letters, dry_run=True)
                 copies = (
                     replayed_message(each.message, source, target, all_queues=all_queues, chosen_host=host)
                     for each in letters
@@ -188,8 +191,13 @@ class SelectionCalls(TopologyCalls):
         times = {delivery.message.taken_ms for delivery in found}
         request = pb.DeleteMessagesRequest(queue=queue, selector=selector, taken_ms=times, dry_run=dry_run)
         async for step in self._delete(request):
-            if step.skipped and not dry_run:
-                problem = f"{step.skipped} replayed messages stay in {queue}, because they are in use"
+            if step.skipped and dry_run:
+                problem = f"{Count(step.skipped, 'selected message is', 'selected messages are')} in use in {queue}"
+                raise UnavailableError(f"{problem}: replay again once no client or dead-lettering holds any")
+            if step.skipped:
+                problem = (
+                    f"{Count(step.skipped, 'replayed message is', 'replayed messages are')} still in use in {queue}"
+                )
                 raise UnavailableError(f"{problem}: delete them later, since another replay would duplicate them")
 
     @asynccontextmanager

@@ -3,6 +3,7 @@
 from contextlib import contextmanager
 from dataclasses import replace
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 
@@ -99,6 +100,13 @@ LETTER = pb.Message(
 )
 def test_each_field_of_a_selector_must_match(matching, other):
     assert [Matcher(pb.Selector(**fields)).matches(0, LETTER) for fields in (matching, other)] == [True, False]
+
+
+def test_error_and_reason_are_those_that_browse_shows_after_a_retry_queue():
+    rejected = pb.Death(reason=pb.DEATH_REASON_REJECTED, error="KeyError")
+    letter = pb.Message(deaths=[pb.Death(reason=pb.DEATH_REASON_EXPIRED), rejected])
+    assert Matcher(pb.Selector(error="KeyError", reason=rejected.reason)).matches(0, letter)
+    assert not Matcher(pb.Selector(reason=pb.DEATH_REASON_EXPIRED)).matches(0, letter)
 
 
 def test_error_in_the_present_queue_replaces_that_of_the_history():
@@ -199,6 +207,20 @@ async def test_delayed_messages_are_deleted_and_held_ones_stay(queues, spec, sta
     await worker.expect("a1 a3")
     assert [each.deliveries for each in worker.received[-2:]] == [1, 1]
     assert queues.status("jobs").delayed == 0
+
+
+async def test_many_delayed_messages_are_searched_once_for_several_pages(queues, monkeypatch):
+    for module in ("search", "deletion"):
+        monkeypatch.setattr(f"forebay.store.queueing.selection.{module}.PAGE_MESSAGES", 1)
+    await queues.open(jobs(**PLAIN))
+    await send(queues, "a1 a2 a3 a4")
+    worker = queues.worker()
+    await worker.expect("a1 a2 a3 a4")
+    worker.session.settle([pb.Settlement(first=1, count=4, disposition=REQUEUE, delay_ms=5000)])
+    redelivery = queues.jobs.live.dispatcher.redelivery
+    monkeypatch.setattr(redelivery, "withdraw", withdraw := Mock(wraps=redelivery.withdraw))
+    assert await delete(queues, "a1 a2 a4") == (3, 0)
+    assert (withdraw.call_count, queues.status("jobs").delayed) == (1, 1)
 
 
 async def test_message_at_the_back_of_the_queue_is_deleted(queues, monkeypatch):

@@ -4,7 +4,7 @@ A message is deleted if it is ready, waits for its ordering key, or waits for a 
 it, or if it is being dead-lettered. No other message is fetched, so the others keep their order and delivery counts.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from itertools import groupby
 from typing import TYPE_CHECKING, cast
 
@@ -18,7 +18,7 @@ from forebay.store.backing.run import Span, spans_of
 from forebay.store.queueing.delivery.chosen_messages import ChosenMessages
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.selection.matching import Matcher, check_length
-from forebay.store.queueing.selection.search import Search
+from forebay.store.queueing.selection.search import PAGE_MESSAGES, Search
 from forebay.store.queueing.selection.trace import Action
 
 if TYPE_CHECKING:
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
 FRUITLESS_ROUNDS = 2
 """Number of attempts that find nothing before a deletion ends. One can miss messages that are paged out meanwhile."""
+JOINED_BYTES = 4 << 20
+"""Size up to which the matches of several pages are deleted together."""
 _SEQ_MASK = (1 << RANK) - 1
 
 OnDeleted = Callable[[Iterable[pb.Message]], None]
@@ -50,7 +52,7 @@ async def delete(
             f"queue {spec.name} has its own storage, which deletes no single messages: purge it"
         )
     response, times = pb.DeleteMessagesResponse(ends=search.ends), frozenset(request.taken_ms)
-    async for page in search.pages():
+    async for page in _joined(search.pages(), live):
         if live.ended or live.failed:  # Its successor may use the positions again.
             raise UnavailableError(f"queue {spec.name} stopped: try again")
         live.claim.check_unclaimed()
@@ -69,6 +71,20 @@ async def delete(
             response.deleted += deleted
     response.next = search.next
     return response
+
+
+async def _joined(pages: AsyncIterator[list[pb.Delivery]], live: LiveQueue) -> AsyncIterator[list[pb.Delivery]]:
+    """Join the pages of a queue in which many messages await a retry, because each deletion looks at all of those."""
+    joined: list[pb.Delivery] = []
+    size = 0
+    async for page in pages:
+        joined += page
+        size += sum(delivery.ByteSize() for delivery in page)
+        if size >= JOINED_BYTES or live.dispatcher.redelivery.delayed <= PAGE_MESSAGES:
+            yield joined
+            joined, size = [], 0
+    if joined:
+        yield joined
 
 
 class _LevelDeletion:

@@ -5,6 +5,7 @@ from collections.abc import Sized
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.failures import reported_death
 from forebay.runtime.errors import invalid_field
 
 MAX_VALUES = 1000
@@ -43,7 +44,7 @@ class Matcher:
         death = message.deaths[0] if message.deaths else None
         if self._key not in (None, message.address) and not (death and death.address == self._key):
             return False
-        if death:
+        if death := reported_death(message):
             error, reason = error or death.error, reason or death.reason
         return self._reason in (0, reason) and self._error in error
 
