@@ -75,7 +75,11 @@ async def test_new_subscription_is_created_on_pod_0(pods, client):
 async def test_every_call_uses_the_pod_that_has_the_subscription(pods, client, create_on, number):
     await create_on(number)
     status = await client.create_subscription("archive", URI)
-    assert await client.subscriptions() == [await client.subscription("archive")] == [status]
+    (listed,), fetched = await client.subscriptions(), await client.subscription("archive")
+    for each in (status, listed, fetched):
+        assert each.HasField("oldest_age")
+        each.ClearField("oldest_age")  # It grows between the calls.
+    assert listed == fetched == status
     assert await consume(client, 1) == [b"%d" % number]
     await client.delete_subscription("archive")
     assert holders(pods) == []

@@ -249,7 +249,7 @@ ROWS = [
 ADMINISTRATION = """
     browse status top queues queue exchanges bindings declare-queue purge release delete-queue delete-exchange
     delete-binding connections client-events close-connection sessions delete-session delete-sessions retained
-    delete-retained promote
+    delete-retained promote errors trace
 """
 EXEMPT = {
     "it holds no messages": tuple(f"store {name}" for name in ADMINISTRATION.split()),

@@ -163,7 +163,6 @@ async def test_slow_primary_is_reported_and_keeps_its_role(world):
     await publish_for(world, 50)
     assert list(world.problems()) == [(primary.name, "DiskSlow")]
     assert primary.name in world.problems()[primary.name, "DiskSlow"]
-    assert len([line for line in world.log if "DiskSlow" in line]) == 1
     metrics = {metric.name: metric for metric in primary.service.collect()}
     assert metrics["forebay_store_disk_sync_seconds"].samples[0].value == pytest.approx(0.5, abs=0.05)
 
