@@ -54,7 +54,8 @@ class SubscriptionHandler:
         await subscription.ready()
         _configure(subscription.log.state, request)
         await subscription.save()
-        return pb.CreateSubscriptionResponse(subscription=_status(request.name, subscription))
+        [status] = await _statuses([(request.name, subscription)])
+        return pb.CreateSubscriptionResponse(subscription=status)
 
     async def get(self, request: pb.GetSubscriptionRequest) -> pb.GetSubscriptionResponse:
         """Return one subscription."""
