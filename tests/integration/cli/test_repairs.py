@@ -71,4 +71,4 @@ async def test_console_links_lead_to_forms_that_delete_each_kind_of_leftover(sit
             assert "".join(form.query.values()).isprintable()
             assert (await visitor.submit(form, **form.query, confirm="main"))[0] == 200
         queue = await link(PAGE, "StoreQueue/default/main")
-        assert "Ready messages: 1." in (await visitor.submit(await link(queue, "/delete"), confirm=SHOWN))[1]
+        assert "Ready messages: 1." in (await visitor.submit(await link(queue, "/delete(?!-)"), confirm=SHOWN))[1]
