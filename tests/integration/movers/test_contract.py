@@ -10,7 +10,14 @@ from forebay.migration.mosquitto import migration
 from forebay.shovel import service
 from forebay_spark.history import reader
 from support.common.environment import CHECKOUT
-from support.movers.brokers import ConsoleReplay, DeadLetterReplay, MosquittoMigration, RabbitMqMigration, Shovel
+from support.movers.brokers import (
+    ConsoleReplay,
+    DeadLetterReplay,
+    MosquittoMigration,
+    RabbitMqMigration,
+    SelectedReplay,
+    Shovel,
+)
 from support.movers.store import InterruptibleStore
 from support.movers.tables import ArchiveReplay, DeltaArchive, HistoryStream, ParquetArchive
 
@@ -21,6 +28,7 @@ MOVERS = [
     Shovel,
     DeadLetterReplay,
     ConsoleReplay,
+    SelectedReplay,
     DeltaArchive,
     ParquetArchive,
     ArchiveReplay,

@@ -11,7 +11,7 @@ from forebay.cli.migrate import mosquitto, rabbitmq
 from forebay.cli.options import Output
 from forebay.cli.store.login import logged_in
 from forebay.cli.store.replay import replay_messages
-from forebay.client import NotStoredError
+from forebay.client import NotStoredError, Selector
 from forebay.client.store.target import PublishTarget
 from forebay.console.forms import Form
 from forebay.console.kind import Caution
@@ -177,3 +177,13 @@ class ConsoleReplay(DeadLetterReplay):
                 return not isinstance(await console.replay(call), Caution)
             except ConsoleError as error:
                 return "has no message that is ready" in str(error)
+
+
+class SelectedReplay(DeadLetterReplay):
+    """The replay with a selector, which the clients, the command and the console share."""
+
+    code = "services/forebay/client/store/selection.py"
+
+    async def run(self):
+        async with self.source.client() as store:
+            return await completes(store.replay(self._dead, Selector(reason="expired")))
