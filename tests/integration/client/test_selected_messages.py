@@ -138,6 +138,27 @@ def test_selector_without_a_value_is_refused(fields):
         Selector(**fields)
 
 
+@pytest.mark.quick
+@pytest.mark.parametrize("field", ["message_id", "position"])
+def test_selector_with_an_empty_generator_is_refused(field):
+    with pytest.raises(ArgumentError, match=field):
+        Selector(**{field: iter([])}, reason="rejected")
+
+
+async def test_selector_keeps_the_values_that_it_was_given(store):
+    names, headers = ["m3"], {"half": "1"}
+    selectors = [
+        Selector(message_id=iter(names), reason="rejected"),
+        Selector(message_id=names, reason="rejected"),
+        Selector(position=iter([3]), reason="rejected"),
+        Selector(message_id=["m0", "m3"], headers=headers),
+    ]
+    names.clear()
+    headers.clear()
+    assert [await store.count_messages("failed", select) for select in selectors] == [1, 1, 1, 1]
+    assert await store.purge("failed", select=selectors[0]) == 1
+
+
 async def test_store_without_selectors_neither_purges_nor_lists_everything():
     """The server is a fake with the two methods of 0.11.0, which would ignore a selector."""
     called = []

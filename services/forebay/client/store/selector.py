@@ -36,6 +36,10 @@ class Selector:
     """A text that the message's latest error contains."""
 
     def __post_init__(self) -> None:
+        # A generator that is used up, or a collection that is emptied later, would widen the selection.
+        for name, copy in (("message_id", tuple), ("position", tuple), ("headers", dict)):
+            if not isinstance(value := getattr(self, name), str | int | None):
+                object.__setattr__(self, name, copy(value))
         for name in ("message_id", "position", "headers", "reason", "error"):
             if not (value := getattr(self, name)) and value is not None and not isinstance(value, int):
                 raise ArgumentError(name, "is empty: give it a value, or omit it")
