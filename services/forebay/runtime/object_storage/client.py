@@ -2,6 +2,8 @@
 
 import os
 import time
+from collections.abc import Callable
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 from http import HTTPStatus
@@ -129,16 +131,7 @@ def put_object(store: Bucket, key: str, data: bytes, action: str) -> None:
 
     obstore does not retry if S3 has timed out waiting for the data, because that answer has the status 400.
     """
-    for delay in (*RETRY_DELAYS, None):
-        try:
-            with converted(action):
-                store.put(key, data)
-        except StorageError as error:
-            if delay is None or error.status != HTTPStatus.REQUEST_TIMEOUT:
-                raise
-            time.sleep(delay)
-        else:
-            return
+    _retry(lambda: store.put(key, data), action, lambda error: error.status == HTTPStatus.REQUEST_TIMEOUT)
 
 
 def delete_object(store: Bucket, key: str, action: str) -> None:
@@ -146,15 +139,22 @@ def delete_object(store: Bucket, key: str, action: str) -> None:
 
     On Azure, obstore sends each deletion as a batch, and does not retry if only the batch's item is throttled.
     """
+
+    def is_throttled_item(error: StorageError) -> bool:
+        return "(code: " in str(error.__context__) and error.status in (*BUSY, HTTPStatus.INTERNAL_SERVER_ERROR)
+
+    with suppress(FileNotFoundError):
+        _retry(lambda: store.delete(key), action, is_throttled_item)
+
+
+def _retry(request: Callable[[], object], action: str, is_temporary: Callable[[StorageError], bool]) -> None:
+    """Make a request, and repeat it after the temporary errors that obstore does not retry itself."""
     for delay in (*RETRY_DELAYS, None):
         try:
             with converted(action):
-                store.delete(key)
-        except FileNotFoundError:
-            return
+                request()
         except StorageError as error:
-            is_item = "(code: " in str(error.__context__)
-            if delay is None or not is_item or error.status not in (*BUSY, HTTPStatus.INTERNAL_SERVER_ERROR):
+            if delay is None or not is_temporary(error):
                 raise
             time.sleep(delay)
         else:
