@@ -18,7 +18,9 @@ PREFETCH = 4 * BATCH_MESSAGES
 It is large enough for further batches to arrive while one batch is being delivered and another is being acknowledged.
 """
 BODY = Message.BODY_FIELD_NUMBER
-URI_HEADER, PEER_HEADER, TIME_HEADER = "x-conduit-uri", "x-conduit-peer", "x-conduit-time"
+URI_HEADER = "x-conduit-uri"
+PEER_HEADER = "x-conduit-peer"
+TIME_HEADER = "x-conduit-time"
 
 
 class SubscriptionReader(Source):

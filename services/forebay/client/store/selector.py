@@ -55,7 +55,9 @@ def to_proto(selector: Selector | None) -> pb.Selector:
         raise TypeError(f"select is {selector!r:.200}: use a Selector")
     if selector.reason is not None and selector.reason not in REASONS:
         raise ArgumentError("reason", f"is {selector.reason!r:.200}: use one of {', '.join(REASONS)}")
-    ids, positions, key = selector.message_id, selector.position, selector.routing_key
+    ids = selector.message_id
+    positions = selector.position
+    key = selector.routing_key
     return pb.Selector(
         message_ids=[as_name("message_id", each) for each in ([ids] if isinstance(ids, str) else ids or ())],
         positions=[

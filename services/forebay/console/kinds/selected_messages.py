@@ -43,7 +43,9 @@ async def delete(call: Call) -> str:
     """Delete the selected messages of a queue, if the form states their number."""
     if (select := read_selector(call.form)) is None:
         raise ConsoleError("no message is selected", "Fill in a field, or use Purge to delete all messages.")
-    store, name, deadline = call.session.client(Store), queue_name(call.item), time.monotonic() + REPLAY_SECONDS
+    store = call.session.client(Store)
+    name = queue_name(call.item)
+    deadline = time.monotonic() + REPLAY_SECONDS
     expected = call.form.integer(EXPECTED, 0, 1, 2**64 - 1)
     found, held, is_complete = await _run(store.purge_steps(name, select, dry_run=True), "count", deadline)
     if not is_complete:

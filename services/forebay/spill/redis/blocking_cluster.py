@@ -16,7 +16,7 @@ from forebay.spill.redis.cluster_identity import ClusterIdentity, SlotMap
 from forebay.spill.redis.replies import Reply
 
 SECOND_OPINION_SECONDS = 1.0
-"""Seconds to wait for a node once another has answered. It is short because every task of a job connects anew."""
+"""Seconds to wait for a node once another has answered. It is short because each task of a job reconnects."""
 
 
 def connect_cluster(identity: ClusterIdentity, options: dict[str, Any]) -> RedisCluster:

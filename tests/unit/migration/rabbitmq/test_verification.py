@@ -98,7 +98,7 @@ async def test_queue_counts_as_empty_only_if_no_client_can_hold_a_message(
     ("target", "moved", "lost"),
     [({"jobs": TargetQueue(0, 3, 2)}, 5, 2), ({"jobs": TargetQueue(0, 3, 2)}, 0, 0), ({}, 5, 5)],
 )
-async def test_what_the_target_has_deleted_counts_as_lost(tmp_path, target, moved, lost):
+async def test_messages_that_the_target_deletes_count_as_lost(tmp_path, target, moved, lost):
     rabbit = FakeRabbitMq()
     await rabbit.survey.list_queues()
     counts = rabbit.survey.counts["jobs"] = QueueCounts("jobs", moved=moved)

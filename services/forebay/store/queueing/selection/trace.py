@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.failures import MAX_ERROR_BYTES
 from forebay.runtime.errors import ServiceError
 from forebay.store.queueing.selection.matching import Matcher
 
@@ -20,7 +21,6 @@ STEP_MESSAGES = 256
 RESPONSE_BYTES = 1 << 20
 BODY_BYTES = 16 << 10
 TEXT_LENGTH = 255
-ERROR_LENGTH = 1024
 MAX_FOLLOWED = 4096
 """Number of matching messages that a trace remembers, to recognize them after their contents have been paged out."""
 
@@ -134,7 +134,7 @@ class Trace:
             routing_key=names[1],
             deliveries=batch.deliveries[at] if batch.deliveries else 0,
             consumer=consumer,
-            error=(death.error if death else error)[:ERROR_LENGTH],
+            error=(death.error if death else error)[:MAX_ERROR_BYTES],
             reason=reason,
             body=message.body[:BODY_BYTES] if self._bodies and batch.contents else None,
         )
