@@ -82,6 +82,63 @@ async def test_replay_stops_at_an_unrouted_message_without_using_up_its_delivery
     assert bodies(broker, "jobs") == [b"0", b"1"]
 
 
+@pytest.fixture
+def orders(broker):
+    """Declare the queue `orders`, and its dead-letter queue `letters`, which allows one delivery."""
+    broker.declare_exchange("shop", "topic")
+    broker.declare_queue("letters", arguments={"x-queue-type": "quorum", "x-delivery-limit": 0})
+    broker.declare_queue("orders", arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "letters"})
+    broker.bind("shop", "orders", "#")
+    yield
+    broker.delete_queue("orders")
+    broker.delete_queue("letters")
+    broker.delete_exchange("shop")
+
+
+async def letters_with_own_keys(broker, count):
+    keys = [f"{'old' if number % 100 == 50 else 'new'}.{number}" for number in range(count)]
+    broker.publish_many(make_message(key, key.encode(), exchange="shop") for key in keys)
+    with broker.consume("orders") as consumer:
+        for _ in keys:
+            consumer.receive().reject()
+    await eventually(lambda: broker.queue("letters").status.ready == count)
+    return [key.encode() for key in keys]
+
+
+@pytest.mark.usefixtures("orders")
+async def test_replay_does_not_wait_for_each_routing_key(shared_store, broker, monkeypatch):
+    keys = await letters_with_own_keys(broker, 600)
+    publish, batches = replay.Replay._publish, []
+
+    def counting(self, batch, publisher):
+        batches.append(len(batch))
+        return publish(self, batch, publisher)
+
+    monkeypatch.setattr(replay.Replay, "_publish", counting)
+    async with Store.connect(shared_store.address) as store:
+        await replay.Replay(store, "letters", PublishTarget()).run(None)
+    assert bodies(broker, "orders") == keys
+    assert len(batches) < 100
+
+
+@pytest.mark.usefixtures("orders")
+async def test_an_overtaken_dead_letter_keeps_its_place_and_its_deliveries(forebay, broker):
+    keys = await letters_with_own_keys(broker, 200)
+    broker.unbind("shop", "orders", "#")
+    broker.bind("shop", "orders", "new.*")
+    for _ in range(2):
+        result = await forebay("store", "replay", "letters")
+        assert result.status == 1
+        assert "not bound to the routing key 'old.50'" in result.err
+        replayed = bodies(broker, "orders")
+        left = [(each.message.body, each.deliveries) for each in broker.browse("letters")]
+        assert left == [(key, 0) for key in keys if key not in replayed]
+        assert b"new.51" in replayed
+    broker.bind("shop", "orders", "old.*")
+    assert (await forebay("store", "replay", "letters")).status == 0
+    assert sorted(bodies(broker, "orders")) == sorted(keys)
+
+
 async def test_interrupted_replay_neither_loses_nor_duplicates_dead_letters(shared_store, broker, monkeypatch):
     await dead_letter(broker, 20)
     publish = Publisher.publish
