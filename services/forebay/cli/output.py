@@ -15,6 +15,8 @@ from rich.text import Text
 from forebay.cli.terminal import echo, echo_json
 from forebay.util.printable import printable_line, printable_text
 
+MAX_WRAPPED_ROWS = 100
+"""Maximum number of rows in a table that Rich lays out, which costs about a millisecond per row."""
 MAX_PADDED_WIDTH = 64
 """Maximum width to which `print_listing` pads a table column.
 
@@ -53,7 +55,13 @@ def make_table(columns: Sequence[str]) -> Table:
 
 
 def print_table(title: str, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Print a table, wrapping cells that are too wide for the terminal."""
+    """Print a table, wrapping cells that are too wide for the terminal. A long table is printed as a listing."""
+    rows = list(rows)
+    if len(rows) > MAX_WRAPPED_ROWS:
+        if title:
+            echo(title)
+        print_listing(columns, rows)
+        return
     table = make_table(columns)
     for row in rows:
         table.add_row(*(printable_line(str(cell)) for cell in row))
@@ -69,9 +77,10 @@ def print_listing(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> N
     lines = [[column.removeprefix(">") for column in columns]]
     lines += [[printable_line(str(cell)) for cell in row] for row in rows]
     for index, column in enumerate(columns):
-        width = min(max(cell_len(line[index]) for line in lines), MAX_PADDED_WIDTH)
-        for line in lines:
-            padding = " " * (width - cell_len(line[index]))
+        widths = [len(cell) if (cell := line[index]).isascii() else cell_len(cell) for line in lines]
+        column_width = min(max(widths), MAX_PADDED_WIDTH)
+        for line, width in zip(lines, widths, strict=True):
+            padding = " " * (column_width - width)
             line[index] = padding + line[index] if column.startswith(">") else line[index] + padding
     echo("\n".join(" ".join(line).rstrip() for line in lines))
 
