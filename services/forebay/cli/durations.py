@@ -22,6 +22,11 @@ def parse_seconds(text: str) -> float:
     return seconds
 
 
+def _format(seconds: float) -> str:
+    days, rest = divmod(seconds, 86_400)
+    return f"{days:.0f}d" if days and not rest else f"{seconds:g}s"
+
+
 def duration_option(
     name: str,
     help: str,
@@ -45,7 +50,7 @@ def duration_option(
         except ValueError as error:
             raise typer.BadParameter(str(error)) from None
         if not low <= seconds <= high:
-            remedy = f"at least {low:g}s" if high == math.inf else f"{low:g}s to {high:g}s"
+            remedy = f"at least {_format(low)}" if high == math.inf else f"{_format(low)} to {_format(high)}"
             raise typer.BadParameter(f"{value} is out of range; use {remedy}")
         return seconds
 

@@ -44,3 +44,10 @@ def test_an_invalid_duration_option_names_the_remedy(value, message):
     result = CliRunner().invoke(app, ["top", "--interval", value], env={"COLUMNS": "200"})
     assert result.exit_code == 2
     assert message in result.output
+
+
+def test_too_long_a_delay_is_refused_once_and_in_the_units_of_the_option():
+    words = ["store", "publish", "jobs", "--body", "x", "--delay", "3700d", "-o", "json"]
+    result = CliRunner().invoke(app, words, env={"COLUMNS": "200"})
+    assert result.exit_code == 2
+    assert result.output.count("3700d is out of range; use 0s to 3650d") == 1

@@ -9,10 +9,10 @@ from typing import NamedTuple
 from forebay.client.chunks import chunks
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.arguments import MAX_UINT32, Body, Seconds, as_bytes, as_integer, as_name, as_seconds
+from forebay.util.delays import MAX_DELAY_SECONDS
 from forebay.util.misuse import MisuseError
 from forebay.util.qualified_names import qualify, split
 
-MAX_DELAY_SECONDS = 3650 * 86_400
 MAX_TTL_SECONDS = 2**53 // 1000
 TOPIC_EXCHANGE = "amq.topic"
 _PAYLOAD_FORMAT = b"\x01"
