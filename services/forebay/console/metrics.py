@@ -39,22 +39,23 @@ MAX_GAP_SECONDS = 15.0
 class Track:
     """A time series of all metrics of one resource, covering one of the time ranges that charts can show.
 
-    The samples are stored in one flat array to save memory, because there can be thousands of these series.
+    The samples are stored in one flat array to save memory, because there can be thousands of these series. Each
+    consists of its time, its values, and the seconds by which it was deliberately delayed.
     """
 
     def __init__(self, metrics: Sequence[Metric], span: Span) -> None:
         self._metrics = metrics
         self._span = span
-        self._width = len(metrics) + 1
+        self._width = len(metrics) + 2
         self._numbers = array("d")
 
-    def add(self, time: float, values: Sequence[float]) -> None:
+    def add(self, time: float, values: Sequence[float], rested: float = 0.0) -> None:
         """Add a sample unless the last one is too recent, and drop the samples that are older than the time range."""
         numbers, width = self._numbers, self._width
         if numbers and time < numbers[-width]:  # the clock was set back
             del numbers[:]
         if not numbers or time - numbers[-width] >= self._span.step:
-            numbers.extend((time, *values))
+            numbers.extend((time, *values, rested))
         while numbers[0] < time - self._span.seconds:
             del numbers[:width]
 
@@ -92,7 +93,7 @@ class Track:
 
     def _continues(self, index: int) -> bool:
         start = index * self._width
-        limit = self._span.step + MAX_GAP_SECONDS
+        limit = self._span.step + MAX_GAP_SECONDS + self._numbers[start + self._width - 1]
         return index > 0 and self._numbers[start] - self._numbers[start - self._width] <= limit
 
 
@@ -112,14 +113,15 @@ class History:
         readings = (track.reading(index, column) for index in range(len(track))[-count:])
         return [reading for reading in readings if reading is not None]
 
-    def record(self, time: float, values: Mapping[str, float]) -> dict[str, float]:
+    def record(self, time: float, values: Mapping[str, float], rested: float = 0.0) -> dict[str, float]:
         """Store the metric values of one poll, and return them with the counters converted to rates.
 
-        A counter is left out if its rate is not known yet.
+        A counter is left out if its rate is not known yet. `rested` is the number of seconds by which the poll was
+        deliberately delayed, which leaves no gap in the charts.
         """
         row = [values.get(metric.key, math.nan) for metric in self._metrics]
         for track in self.tracks.values():
-            track.add(time, row)
+            track.add(time, row, rested)
         recent, readings = self.tracks[DEFAULT_SPAN], dict(values)
         for column, metric in enumerate(self._metrics):
             if metric.unit == "rate" and readings.pop(metric.key, None) is not None:

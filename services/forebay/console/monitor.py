@@ -5,6 +5,7 @@ import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
+from forebay.console.audience import Audience
 from forebay.console.kind import Kind
 from forebay.console.merge import build_snapshot
 from forebay.console.model import Snapshot
@@ -15,7 +16,7 @@ from forebay.runtime.monitoring.status_page import Health
 IDLE_SECONDS = 3600.0
 """Seconds after the last request at which polling stops."""
 FIRST_POLL_SECONDS = 3.0
-"""Maximum seconds that a request waits for the first polling results."""
+"""Maximum seconds that a request waits for polling results, if nobody was looking at the console before it."""
 
 
 class Monitor:
@@ -29,22 +30,26 @@ class Monitor:
         self._tasks: dict[Ref, asyncio.Task[None]] = {}
         self._running: asyncio.Task[None] | None = None
         self._listed = asyncio.Event()
-        self._requested = self._wait_until = 0.0
+        self._audience = Audience()
+        self._wait_until = 0.0
         self.watchers: dict[Ref, Watcher] = {}
 
     @property
     def is_loading(self) -> bool:
-        """Whether the console is still waiting for its first list of the resources."""
+        """Whether the console is still waiting for a current list of the resources."""
         return not self._listed.is_set()
 
     async def snapshot(self) -> Snapshot:
         """Return the latest state, and start polling if necessary."""
-        self._requested = time.monotonic()
+        now = time.monotonic()
+        if not self._audience.is_present:
+            self._wait_until = now + FIRST_POLL_SECONDS
+        self._audience.note_request()
         if self._running is None or self._running.done():
             self._listed.clear()
-            self._wait_until = self._requested + FIRST_POLL_SECONDS
+            self._wait_until = now + FIRST_POLL_SECONDS
             self._running = asyncio.create_task(self._run(), name="console")
-        if (remaining := self._wait_until - self._requested) > 0:
+        if (remaining := self._wait_until - now) > 0:
             with suppress(TimeoutError):
                 async with asyncio.timeout(remaining):
                     await self._first_results()
@@ -69,10 +74,10 @@ class Monitor:
 
     async def _run(self) -> None:
         try:
-            while time.monotonic() - self._requested < IDLE_SECONDS:
+            while self._audience.absent_seconds < IDLE_SECONDS:
                 await self._list_resources()
                 self._listed.set()
-                await asyncio.sleep(self._source.interval)
+                await self._audience.rest(self._source.interval, len(self._resources), self._listed)
         finally:
             self._resources = ()
             await self._watch(set())
@@ -88,7 +93,7 @@ class Monitor:
 
     async def _watch(self, services: set[Ref]) -> None:
         for service in sorted(services - self.watchers.keys()):
-            self.watchers[service] = watcher = Watcher(service, self._source, self._kinds)
+            self.watchers[service] = watcher = Watcher(service, self._source, self._kinds, self._audience)
             self._tasks[service] = asyncio.create_task(watcher.run(), name=f"console {service.name}")
         ended = []
         for service in self.watchers.keys() - services:

@@ -9,6 +9,7 @@ import structlog
 
 from forebay.client.config import ConfigClient
 from forebay.client.service_state import READY, UNKNOWN, UNREACHABLE, state_of
+from forebay.console.audience import Audience
 from forebay.console.kind import Kind
 from forebay.console.metrics import History
 from forebay.console.model import Item
@@ -66,10 +67,13 @@ class Watcher:
     Each service has its own watcher, so that a slow service does not delay the others.
     """
 
-    def __init__(self, service: Ref, source: Source, kinds: Mapping[str, Kind]) -> None:
+    def __init__(self, service: Ref, source: Source, kinds: Mapping[str, Kind], audience: Audience) -> None:
         self._service = service
         self._source = source
         self._kinds = kinds
+        self._audience = audience
+        self._rested = 0.0
+        """Seconds by which the next poll was put off because nobody was looking."""
         self._session: Session | None = None
         self._polling = asyncio.Lock()
         self.items: Sequence[Item] = [Item(service, Health.UNKNOWN, "connecting")]
@@ -79,7 +83,7 @@ class Watcher:
         They include errors about resources that it has not applied.
         """
         self.attempted = asyncio.Event()
-        """An event that is set once the first poll has succeeded or failed."""
+        """An event that is set once a poll has succeeded or failed, and cleared while the next one is put off."""
 
     async def run(self) -> None:
         """Poll until cancelled. Reconnect after a failure, since the pod or the certificate may have changed."""
@@ -131,7 +135,7 @@ class Watcher:
                 while True:
                     await self._poll(session)
                     self._session = session
-                    await asyncio.sleep(POLL_SECONDS)
+                    self._rested = await self._audience.rest(POLL_SECONDS, len(self.items), self.attempted)
             finally:
                 self._session = None
 
@@ -171,8 +175,8 @@ class Watcher:
         now, histories = time.time(), {item.ref: item.history for item in self.items}
         for item in items:
             item.history = histories.get(item.ref) or History(self._kinds[item.ref.kind].metrics)
-            item.readings = item.history.record(now, item.values)
-        self.items = items
+            item.readings = item.history.record(now, item.values, self._rested)
+        self.items, self._rested = items, 0.0
         self.attempted.set()
 
     def _unobserved(self) -> list[Item]:
@@ -186,7 +190,7 @@ class Watcher:
         ]
 
     def _fail(self, message: str, remedy: str = "") -> None:
-        self.items = self._unobserved()
+        self.items, self._rested = self._unobserved(), 0.0
         own = self.items[0]
         own.health, own.state = Health.FAILED, UNREACHABLE
         own.report(Health.FAILED, "Unreachable", message, remedy or self._source.diagnose(self._service))

@@ -1,7 +1,11 @@
 """Console actions on a real Store that fails or refuses partway through."""
 
-import pytest
+import asyncio
 
+import pytest
+from yarl import URL
+
+from forebay.client import make_message
 from forebay.client.store.client import Store
 from forebay.client.store.publisher import Publisher
 from forebay.console.forms import Form
@@ -10,6 +14,8 @@ from forebay.console.kinds import messages
 from forebay.console.model import Item
 from forebay.console.session import Session
 from forebay.console.source import Endpoint, Ref
+from forebay.console.widgets import Table
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.monitoring.status_page import Health
 from support.store.server import run_store
@@ -102,3 +108,26 @@ async def test_a_restart_during_a_replay_duplicates_nothing(server, call, store,
     assert (await messages.replay(call)).startswith("Replayed: 2.")
     assert await contents(store, "jobs") == [(b"a", 0), (b"b", 0)]
     assert await contents(store, "dead") == []
+
+
+async def test_errors_of_a_long_queue_are_shown_as_far_as_they_were_read(call, store, monkeypatch):
+    async def add_one_page(_, queue, summary):
+        summary.add_group(pb.ErrorGroup(queue=queue, error="KeyError", count=7))
+        await asyncio.Event().wait()
+
+    assert [type(section) for section in await messages.errors(call)] == [Table]
+    monkeypatch.setattr(Store, "add_errors", add_one_page)
+    monkeypatch.setattr(messages, "SEARCH_SECONDS", 0)
+    problem, table = await messages.errors(call)
+    assert "forebay store errors" in problem.remedy
+    assert "KeyError" in table.rows[0]
+
+
+async def test_a_search_that_runs_out_of_time_continues_on_the_next_page(call, store, monkeypatch):
+    await store.publish_many(make_message("dead", b"", message_id=f"m{number}") for number in range(8100))
+    monkeypatch.setattr(messages, "SEARCH_SECONDS", 0)
+    problem, page = await messages.browse(call._replace(form=Form({"id": "m8050"})))
+    assert (problem.reason, page.messages) == ("Incomplete", [])
+    [page] = await messages.browse(call._replace(form=Form(dict(URL(page.next_url).query))))
+    assert [message.facts["Message ID"] for message in page.messages] == ["m8050"]
+    assert not page.next_url

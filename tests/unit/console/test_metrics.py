@@ -38,3 +38,11 @@ def test_a_clock_that_is_set_back_starts_a_new_history():
     for time, count in ((1000, 0), (1002, 2), (10, 4)):
         history.record(time, {"in": count})
     assert history.record(12, {"in": 14}) == {"in": 5}
+
+
+def test_a_poll_that_was_put_off_leaves_no_gap():
+    history = History(METRICS)
+    history.record(100, {"in": 0})
+    assert history.record(152, {"in": 104}, rested=50) == {"in": 2}
+    assert [track.series([0]) for track in history.tracks.values()] == [[[100, 152], [None, 2]]] * 2
+    assert history.record(204, {"in": 208}) == {}

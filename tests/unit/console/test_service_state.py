@@ -9,6 +9,7 @@ import pytest
 
 from forebay.cli.status.report import summarize
 from forebay.client import ConfigClient, UnavailableError
+from forebay.console.audience import Audience
 from forebay.console.kinds import KINDS
 from forebay.console.merge import build_snapshot
 from forebay.console.model import Item
@@ -47,7 +48,7 @@ async def test_console_and_command_agree(monkeypatch, fields, state, health):
 
     monkeypatch.setattr(ConfigClient, "status", get_status)
     source = SimpleNamespace(connect=lambda _: nullcontext(Endpoint("127.0.0.1:9")), diagnose=lambda _: "", interval=1)
-    watcher = Watcher(HUB, source, {"Outfeed": replace(KINDS["Outfeed"], observe=observe)})
+    watcher = Watcher(HUB, source, {"Outfeed": replace(KINDS["Outfeed"], observe=observe)}, Audience())
     polling = asyncio.create_task(watcher.run())
     await watcher.attempted.wait()
     polling.cancel()

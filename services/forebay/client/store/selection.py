@@ -122,15 +122,15 @@ class SelectionCalls(TopologyCalls):
         finally:
             call.cancel()
 
-    async def _find(
+    async def find_steps(
         self, queue: str, select: Selector, position: int, count: int
-    ) -> AsyncGenerator[Sequence[pb.Delivery]]:
-        """Yield the matches of each call, of which there may be none."""
+    ) -> AsyncGenerator[pb.FindResponse]:
+        """Search a queue, and yield the response to each call, which may have no match. Internal."""
         request = pb.FindRequest(queue=as_name("queue", queue), selector=to_proto(select), count=count)
         request.position = as_integer("position", position or 0, 0, MAX_UINT64)
         while True:
             response = await self._inspect(lambda stub: stub.Find(request, timeout=TIMEOUT))
-            yield response.deliveries
+            yield response
             if not response.next:
                 return
             request.position, request.ends[:] = response.next, response.ends
@@ -167,7 +167,8 @@ class SelectionCalls(TopologyCalls):
         access = nullcontext() if source.declaration.auto_delete else self._exclusive_access(queue)
         settings = PublishSettings(retry_timeout=RETRY_SECONDS, forwarding=True)
         async with access, self.publisher(settings=settings) as publisher:
-            async for found in self._find(queue, select, 0, REPLAY_MESSAGES):
+            async for response in self.find_steps(queue, select, 0, REPLAY_MESSAGES):
+                found = response.deliveries
                 usable = [each for each in found if target.route() or is_dead_letter(each.message)]
                 letters = usable[:left]
                 if letters:

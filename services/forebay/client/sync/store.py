@@ -461,8 +461,8 @@ class SyncStore(SyncClient[Store]):
         """Iterate over a queue's messages without removing them. See `Store.browse`."""
         if select is None:
             return self._iterate(lambda store: store.browse(queue, position))
-        pages = self._steps(lambda store: store._find(queue, select, position, BROWSE_PAGE_SIZE))
-        return (delivery for page in pages for delivery in page)
+        pages = self._steps(lambda store: store.find_steps(queue, select, position, BROWSE_PAGE_SIZE))
+        return (delivery for page in pages for delivery in page.deliveries)
 
     def errors(self, queue: str) -> list[pb.ErrorGroup]:
         """Group a queue's dead letters and failed messages by their latest error. See `Store.errors`."""
