@@ -36,6 +36,24 @@ def test_identical_violations_from_two_services_are_shown_once():
     ]
 
 
+def test_a_merge_lists_other_resources_only_if_they_need_attention():
+    results = [
+        *map(result, ("given", "same", "changed")),
+        result("refused", applied=False),
+        result("odd", warnings=["?"]),
+    ]
+    changes = [
+        pb.Change(kind="Peerfeed", namespace="default", name=name, action=action)
+        for name, action in (
+            ("given", pb.ACTION_UNCHANGED),
+            ("same", pb.ACTION_UNCHANGED),
+            ("changed", pb.ACTION_CHANGE),
+        )
+    ]
+    rows = result_rows([response(*results)._replace(changes=changes)], {("Peerfeed", "default", "given")})
+    assert [row[1] for row in rows] == ["given", "changed", "refused", "odd"]
+
+
 def test_apply_reuses_the_resource_uids_that_services_report(tmp_path):
     status = pb.GetStatusResponse(
         resources=[pb.ResourceResult(kind="Spill", namespace="default", name="main", uid="known")]
