@@ -4,9 +4,10 @@ In files, every violation is an error. A configuration document may come from a 
 field, role or `@` principal is only a warning, and one invalid resource does not affect the others.
 """
 
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import reduce
+from functools import cache, reduce
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -24,8 +25,11 @@ from forebay.api.store_names import foreign_namespace, name_violations
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference, Service
 from forebay.api.violations import Path as FieldPath
 from forebay.api.violations import Violation, suggestion, unknown_fields, violations
+from forebay.util.plurals import Count
 
 R = TypeVar("R", bound=Resource)
+MAX_REPEATS = 10
+"""Number of resources for which the same error is reported. One more line counts the others."""
 
 
 @dataclass(frozen=True)
@@ -105,7 +109,7 @@ def read_files(
     - `lists` names further Secret values, as `namespace/name/key`, that hold lists of device keys for resources that
       are not in the files.
 
-    Raises `ManifestError` with all errors of all files.
+    Raises `ManifestError` with the errors of all files.
     """
     problems: list[str] = []
     warnings: list[str] = []
@@ -117,12 +121,23 @@ def read_files(
     manifests = Manifests(resources, secrets, tuple(warnings))
     local = [parsed for _, parsed in read if not (teams and foreign_namespace(parsed.resource))]
     _check_all(local, secrets, None if problems else check, partial=partial)
-    for document, parsed in read:
-        found = sorted(parsed.violations, key=lambda violation: document.line(violation.path))
-        problems += [f"{document.location(violation.path)}: {parsed.title}: {violation}" for violation in found]
+    problems += _describe_violations(read)
     if problems:
         raise ManifestError(problems)
     return manifests
+
+
+def _describe_violations(read: Iterable[tuple[Document, ParsedManifest]]) -> Iterator[str]:
+    """Yield a line for each violation, without letting one that many resources share hide the others."""
+    counts: Counter[str] = Counter()
+    for document, parsed in read:
+        counts.update(map(str, parsed.violations))
+        shown = [violation for violation in parsed.violations if counts[str(violation)] <= MAX_REPEATS]
+        for violation in sorted(shown, key=lambda violation: document.line(violation.path)):
+            yield f"{document.location(violation.path)}: {parsed.title}: {violation}"
+    for violation_text, count in counts.items():
+        if count > MAX_REPEATS:
+            yield f"{Count(count - MAX_REPEATS, 'more resource'):,}: {violation_text}"
 
 
 def _read_secrets(
@@ -234,8 +249,8 @@ def check_together(results: Sequence[ParsedManifest], *, partial: bool = False) 
         if (identity := parsed.identity) in seen and parsed.name:
             parsed.violations.append(Violation(("metadata", "name"), "is a duplicate; remove or rename one resource"))
         seen.add(identity)
-    for parsed in () if partial else results:
-        parsed.violations += _missing_parents(parsed, seen)
+    if not partial:
+        _check_parents(results, seen)
     _check_inheritance(results)
 
 
@@ -253,14 +268,23 @@ def _check_inheritance(results: Sequence[ParsedManifest]) -> None:
             parsed.violations += apply_defaults(peerfeed, outfeed)[1] if outfeed else ()
 
 
-def _missing_parents(parsed: ParsedManifest, known: set[tuple[str, str, str]]) -> Iterator[Violation]:
-    for parent_field, (kind, name) in parsed.parents.items():
-        wanted = kind, parsed.namespace
-        if (*wanted, name) not in known:
-            names = sorted(other for kind, namespace, other in known if (kind, namespace) == wanted)
-            remedy = suggestion(name, names) if names else "add it to the manifests"
-            problem = f"{wanted[0]} {name} not found in namespace {wanted[1]}; {remedy}"
-            yield Violation(("spec", *parent_field.split("."), "name"), problem)
+def _check_parents(results: Sequence[ParsedManifest], known: set[tuple[str, str, str]]) -> None:
+    """Add a violation for each reference to a resource that is not in `known`."""
+    names: defaultdict[tuple[str, str], list[str]] = defaultdict(list)
+    for kind, namespace, name in known:
+        names[kind, namespace].append(name)
+
+    @cache
+    def describe_missing(kind: str, namespace: str, name: str) -> str:
+        others = sorted(names[kind, namespace])
+        remedy = suggestion(name, others) if others else "add it to the manifests"
+        return f"{kind} {name} not found in namespace {namespace}; {remedy}"
+
+    for parsed in results:
+        for parent_field, (kind, name) in parsed.parents.items():
+            if (parent := (kind, parsed.namespace, name)) not in known:
+                path = "spec", *parent_field.split("."), "name"
+                parsed.violations.append(Violation(path, describe_missing(*parent)))
 
 
 def _missing_secrets(parsed: ParsedManifest, secrets: Secrets) -> Iterator[Violation]:

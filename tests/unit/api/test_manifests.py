@@ -1,6 +1,7 @@
 """Manifests from files and from documents."""
 
 import re
+from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -127,6 +128,17 @@ def test_duplicate_dangling_or_unrecognized_manifests_are_rejected(tmp_path, man
 def test_missing_parent_is_reported_along_with_other_validation_errors(tmp_path):
     found = problems(write(tmp_path / "a.yaml", changed(OUTFEED, "spec.listeners.grpc.port", 0)))
     assert ["spec.listeners.grpc.port" in found[0], "spec.spillRef.name" in found[1]] == [True, True]
+
+
+def test_an_error_of_many_resources_is_worked_out_once_and_counted(tmp_path, monkeypatch):
+    suggest = Mock(return_value="did you mean hub?")
+    monkeypatch.setattr("forebay.api.manifests.suggestion", suggest)
+    spec = PEERFEED["spec"] | {"outfeedRef": {"name": "hbu"}}
+    peers = [PEERFEED | {"metadata": PEERFEED["metadata"] | {"name": f"p{n}"}, "spec": spec} for n in range(25)]
+    *shown, rest = problems(write(tmp_path / "all.yaml", SPILL, OUTFEED, *peers))
+    assert len(shown) == 10
+    assert rest.startswith("15 more resources: spec.outfeedRef.name: Outfeed hbu not found")
+    suggest.assert_called_once()
 
 
 def test_child_of_an_invalid_parent_gets_no_error_of_its_own(tmp_path):
