@@ -191,7 +191,7 @@ def tracker_lists(data):
 @target(b"{apiVersion: forebay.dev/v1alpha1, kind: Spill, metadata: {name: a}, spec: {managed: {memory: 1GiB}}}")
 def manifests(data):
     with suppress(ManifestError):
-        for document in parse_documents("a.yaml", text(data)):
+        for document in parse_documents("a.yaml", data):
             document.check()
             adopt_kubectl_forms(document)
             read_object(document.value, lenient=len(data) % 2 == 0)

@@ -117,7 +117,7 @@ def composed(
             if value is not None:
                 found.setdefault(name, {})[reference.key] = value
             elif not isinstance(reference, OptionalReference):
-                problem = f"Secret {reference.name} is missing, or has no text under key {reference.key}: add it"
+                problem = f"Secret {reference.name} is missing, or has no UTF-8 text under key {reference.key}: add it"
                 missing_secrets[identity] = (*missing_secrets.get(identity, ()), Violation(path, problem))
     return Composition(entries, found, missing_secrets, originals)
 

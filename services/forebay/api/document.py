@@ -11,6 +11,7 @@ from typing import Any
 
 import yaml
 from yaml.constructor import SafeConstructor
+from yaml.reader import ReaderError
 
 from forebay.api.errors import ManifestError, Path, Violation
 from forebay.api.json_stream import as_yaml
@@ -23,6 +24,7 @@ MAX_DEPTH = 50
 MAX_NUMBER_LENGTH = 100
 TOO_DEEP = f"is nested too deeply; use at most {MAX_DEPTH} levels"
 TOO_LARGE = f"its aliases expand to over {MAX_TEXT_BYTES:,} bytes; use fewer aliases"
+NOT_TEXT = "is not UTF-8 text, or has a control character; save it as UTF-8"
 YAML_REMEDY = "indent with spaces and quote strings that contain special characters"
 JSON_REMEDY = "check its commas, quotes and brackets, and remove any comments"
 
@@ -96,13 +98,13 @@ class Document:
         return items
 
 
-def parse_documents(file: str, text: str) -> Iterator[Document]:
+def parse_documents(file: str, data: bytes) -> Iterator[Document]:
     """Yield the non-empty documents of a file. Raises `ManifestError` if the syntax is invalid or a limit exceeded."""
-    text = as_yaml(text)
+    data = as_yaml(data)
     budget = MAX_TEXT_BYTES
     try:
-        _check_depth(file, text)
-        for node in yaml.compose_all(text, Loader=Loader):
+        _check_depth(file, data)
+        for node in yaml.compose_all(data, Loader=Loader):
             document = Document(file)
             reader = _Reader(document, budget)
             document.value = reader.read(node, ())
@@ -115,8 +117,9 @@ def parse_documents(file: str, text: str) -> Iterator[Document]:
         if "nesting depth" in str(error.problem):  # Recent versions of libyaml have a limit of their own.
             raise ManifestError([f"{file}{line}: {TOO_DEEP}"]) from None
         raise _syntax_error(file, line, str(error.problem)) from None
-    except yaml.YAMLError as error:
-        raise _syntax_error(file, "", str(error).splitlines()[0]) from None
+    except ReaderError as error:
+        number = data.count(b"\n", 0, error.position) + 1
+        raise ManifestError([f"{file}:{number}: {NOT_TEXT}"]) from None
 
 
 def _syntax_error(file: str, line: str, problem: str) -> ManifestError:
@@ -124,13 +127,13 @@ def _syntax_error(file: str, line: str, problem: str) -> ManifestError:
     return ManifestError([f"{file}{line}: invalid {syntax}: {problem}; {remedy}"])
 
 
-def _check_depth(file: str, text: str) -> None:
+def _check_depth(file: str, data: bytes) -> None:
     """Raise `ManifestError` if YAML text is nested more deeply than `MAX_DEPTH`.
 
     Call this before building the node tree, because PyYAML's C parser would overflow its stack.
     """
     depth = 0
-    for event in yaml.parse(text, Loader=Loader):
+    for event in yaml.parse(data, Loader=Loader):
         depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
         if depth > MAX_DEPTH:
             line = f":{event.start_mark.line + 1}" if event.start_mark else ""

@@ -7,27 +7,33 @@ characters in strings.
 import json
 import re
 
+from forebay.api.text_file import decode_text
+
 _BLANKS = re.compile(r"[ \t\n]*")
 _STRING = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"')
 _SPECIAL = re.compile(r"[^ -~]")
 
 
-def as_yaml(text: str) -> str:
-    """Convert concatenated JSON objects to a multi-document YAML stream. Return other text unchanged."""
+def as_yaml(data: bytes) -> bytes:
+    """Convert concatenated JSON objects in UTF-8 to a multi-document YAML stream. Return other data unchanged."""
+    try:
+        text = decode_text(data)
+    except UnicodeDecodeError:
+        return data
     decoder = json.JSONDecoder()
     parts: list[str] = []
     end = 0
     while (blanks := _BLANKS.match(text, end)) and (start := blanks.end()) < len(text):
         if text[start] != "{":
-            return text
+            return data
         try:
             end = decoder.raw_decode(text, start)[1]
         except ValueError, RecursionError:
-            return text
+            return data
         line_breaks = max(blanks[0].count("\n"), 1 if parts else 0)
         body = _STRING.sub(_escaped, text[start:end]).replace("\t", " ")
         parts.append("\n" * line_breaks + f"--- {body}")
-    return "".join(parts)
+    return "".join(parts).encode()
 
 
 def quoted(text: str) -> str:

@@ -20,7 +20,7 @@ from forebay.api.errors import ManifestError, SecretError, Violation
 from forebay.api.foreign_objects import SHARED_KINDS, is_foreign, is_mistyped_list
 from forebay.api.kinds import GROUP, RESOURCE_KINDS, VERSION
 from forebay.api.secret_manifests import is_secret, read_secret
-from forebay.api.text_file import MAX_TEXT_BYTES, decode_text, read_standard_input, read_text
+from forebay.api.text_file import MAX_TEXT_BYTES, decode_text, read_bytes, read_standard_input
 
 SUFFIXES = (".yaml", ".yml")
 KUSTOMIZATION_FILES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
@@ -161,7 +161,7 @@ class _Finder:
 
     def _read_json(self, file: Path, namespace: str) -> Iterator[Document]:
         """Yield the Kubernetes objects in a JSON file, except malformed Secrets. Raises `ManifestError`."""
-        parsed = parse_documents(str(file), read_text(file))
+        parsed = parse_documents(str(file), read_bytes(file))
         for document in [item for source in parsed for item in _manifests(source, namespace)]:
             if is_secret(document.value) and (problem := _secret_problem(document)):
                 self._skip(document, problem)
@@ -173,10 +173,10 @@ class _Finder:
     def _parse(self, file: Path) -> Iterator[Document]:
         is_piped = str(file) == "-" and not file.exists()
         name = "standard input" if is_piped else str(file)
-        text = read_standard_input() if is_piped else read_text(file)
-        if is_piped and not text.strip():
+        data = read_standard_input() if is_piped else read_bytes(file)
+        if is_piped and not decode_text(data, "replace").strip():
             raise ManifestError([f"{name}: is empty; check the command that writes the manifests"])
-        for part in re.split(r"(?m)^(?=---\s)", text) if self._salvage else [text]:
+        for part in re.split(rb"(?<=[\r\n])(?=---\s)", data) if self._salvage else [data]:
             try:
                 yield from parse_documents(name, part)
             except ManifestError as error:
@@ -300,7 +300,7 @@ def _is_object(value: object) -> bool:
 def _preview(file: Path) -> str:
     """Return up to `MAX_TEXT_BYTES` of a file as text, or an empty string if the file cannot be read.
 
-    Invalid bytes are replaced. NUL characters are removed, so that UTF-16 without a byte order mark is readable too.
+    Invalid bytes are replaced and NUL characters removed, so that manifests in another encoding are not overlooked.
     """
     try:
         with file.open("rb") as stream:

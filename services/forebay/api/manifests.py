@@ -20,7 +20,7 @@ from forebay.api.errors import ManifestError, SecretError
 from forebay.api.inheritance import apply_defaults
 from forebay.api.manifest_files import find_documents
 from forebay.api.secret_manifests import is_secret, read_secret
-from forebay.api.secrets import OptionalReference, Secrets, key_lists, references, secret_value
+from forebay.api.secrets import OptionalReference, Secrets, references, secret_value
 from forebay.api.store_names import foreign_namespace, name_violations
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference, Service
 from forebay.api.violations import Path as FieldPath
@@ -100,14 +100,11 @@ def read_files(
     partial: bool = False,
     teams: bool = False,
     check: Check | None = None,
-    lists: Iterable[str] = (),
 ) -> Manifests:
     """Read and validate the manifests in files, directories and kustomizations.
 
     - `partial` allows references to resources and Secrets that are not in the files.
     - `teams` allows resources that refer to a Store in another namespace. Each of those is checked in isolation.
-    - `lists` names further Secret values, as `namespace/name/key`, that hold lists of device keys for resources that
-      are not in the files.
 
     Raises `ManifestError` with the errors of all files.
     """
@@ -117,7 +114,7 @@ def read_files(
     read = [(document, read_object(document.value)) for document in documents if not is_secret(document.value)]
     resources = tuple(parsed.resource for _, parsed in read if parsed.resource)
     secret_documents = [document for document in documents if is_secret(document.value)]
-    secrets = _read_secrets(secret_documents, resources, problems, warnings, partial=partial, other_lists=lists)
+    secrets = _read_secrets(secret_documents, resources, problems, warnings, partial=partial)
     manifests = Manifests(resources, secrets, tuple(warnings))
     local = [parsed for _, parsed in read if not (teams and foreign_namespace(parsed.resource))]
     _check_all(local, secrets, None if problems else check, partial=partial)
@@ -147,7 +144,6 @@ def _read_secrets(
     warnings: list[str],
     *,
     partial: bool,
-    other_lists: Iterable[str],
 ) -> Secrets:
     """Return the values of the Secrets among the manifests.
 
@@ -158,13 +154,10 @@ def _read_secrets(
     for resource in resources if documents else ():
         for _, reference in references(resource):
             needed.setdefault(f"{resource.metadata.namespace}/{reference.name}", set()).add(reference.key)
-    elsewhere = (value.rpartition("/") for value in other_lists)
-    lists = {(name, key) for name, _, key in elsewhere if key not in needed.get(name, ())}
-    lists |= key_lists(resources if needed else ())
     secrets: dict[str, dict[str, str]] = {}
     for document in documents:
         try:
-            name, values = read_secret(document.value, lists)
+            name, values = read_secret(document.value)
         except SecretError as error:
             problems.append(f"{document.location()}: {error}")
             continue
@@ -174,10 +167,11 @@ def _read_secrets(
             problems.append(f"{subject}: is a duplicate; remove or rename one Secret")
         for key in sorted((document.value.get("data") or {}).keys() - values.keys()):
             if key in needed.get(name, ()):
-                problems.append(f"{subject}: data.{key} is not base64-encoded UTF-8; put plain text in stringData")
+                problems.append(f"{subject}: data.{key} is not UTF-8 text; save it as UTF-8")
             elif partial:
-                remedy = "if it lists device keys, also pass its ConduitNode"
-                warnings.append(f"{subject}: data.{key} is skipped: it is not UTF-8 text; {remedy}")
+                # Omitting it would leave the service's old value in force, such as the key of a revoked device.
+                values[key] = ""
+                warnings.append(f"{subject}: data.{key} counts as empty: it is not UTF-8 text; save it as UTF-8")
         secrets[name] = values
     return secrets
 

@@ -1,22 +1,13 @@
 """Reads a Kubernetes Secret that is among the manifests. Error messages never quote its values."""
 
 from base64 import b64decode
-from collections.abc import Container, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
 from forebay.api.errors import SecretError
-from forebay.api.text_file import decode_text
 
 FIELDS = {"apiVersion", "kind", "metadata", "type", "data", "stringData", "immutable"}
-
-
-def decode_key_list(data: bytes) -> str:
-    """Decode the bytes of a device key file, in UTF-8 or UTF-16.
-
-    Invalid bytes are replaced, so the file's other lines remain usable.
-    """
-    return decode_text(data, "replace")
 
 
 def is_secret(value: object) -> bool:
@@ -24,11 +15,10 @@ def is_secret(value: object) -> bool:
     return isinstance(value, dict) and value.get("apiVersion") == "v1" and value.get("kind") == "Secret"
 
 
-def read_secret(value: Mapping[str, Any], lists: Container[tuple[str, str]] = ()) -> tuple[str, dict[str, str]]:
+def read_secret(value: Mapping[str, Any]) -> tuple[str, dict[str, str]]:
     """Return a Secret's `namespace/name` and its values by key. Raises `SecretError` if it is malformed.
 
-    Binary values, such as a key store, are left out: Forebay uses only text. `lists` are the values that hold device
-    keys, as `key_lists` returns them. These need not be UTF-8.
+    Binary values, such as a key store, are left out: Forebay uses only text.
     """
     metadata = value.get("metadata")
     metadata = metadata if isinstance(metadata, dict) else {}
@@ -42,13 +32,12 @@ def read_secret(value: Mapping[str, Any], lists: Container[tuple[str, str]] = ()
         raise SecretError(
             f"Secret/{name}: {unknown[0]} is an unknown field; expected one of {', '.join(sorted(FIELDS))}"
         )
-    qualified_name = f"{namespace}/{name}"
     values = {}
     for key, text in _string_map(name, value, "data").items():
         data = _decode(name, key, text)
         with suppress(UnicodeDecodeError):
-            values[key] = decode_key_list(data) if (qualified_name, key) in lists else data.decode()
-    return qualified_name, values | _string_map(name, value, "stringData")
+            values[key] = data.decode()
+    return f"{namespace}/{name}", values | _string_map(name, value, "stringData")
 
 
 def _string_map(name: str, value: Mapping[str, Any], field: str) -> dict[str, str]:
@@ -65,6 +54,4 @@ def _decode(name: str, key: str, text: str) -> bytes:
         return b64decode(text.replace("\n", "").replace("\r", ""), validate=True)
     except ValueError:
         # The cause is not chained because its message would reveal part of the value.
-        raise SecretError(
-            f"Secret/{name}: data.{key} is not base64-encoded UTF-8; put plain text in stringData"
-        ) from None
+        raise SecretError(f"Secret/{name}: data.{key} is not base64; put plain text in stringData") from None

@@ -1,13 +1,13 @@
 """Finds the Secret references in resources, and their values. Error messages never quote a value."""
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 
 from pydantic import BaseModel
 
 from forebay.api.errors import SecretError
 from forebay.api.secret_manifests import is_secret as is_secret
 from forebay.api.secret_manifests import read_secret as read_secret
-from forebay.api.v1alpha1 import Resource, SecretReference
+from forebay.api.v1alpha1 import SecretReference
 from forebay.api.v1alpha1.metadata import CertificateSecret
 from forebay.api.v1alpha1.store import ManagementTls, StoreListenerTls
 from forebay.api.violations import Path
@@ -40,20 +40,6 @@ def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretRef
             yield from references(item, (*path, position))
 
 
-def key_lists(resources: Iterable[Resource | None]) -> set[tuple[str, str]]:
-    """Find the Secret values that the resources use as device key files, and for nothing else.
-
-    Each is returned as (`namespace/name` of the Secret, key within the Secret).
-    """
-    lists: set[tuple[str, str]] = set()
-    others: set[tuple[str, str]] = set()
-    for resource in filter(None, resources):
-        for path, reference in references(resource):
-            uses = lists if "keysFrom" in path else others
-            uses.add((f"{resource.metadata.namespace}/{reference.name}", reference.key))
-    return lists - others
-
-
 def secret_value(secrets: Secrets, qualified_name: str, key: str) -> str:
     """Return a value by its Secret's `namespace/name` and its key. Raises `SecretError` if it is missing."""
     data = secrets.get(qualified_name)
@@ -62,3 +48,8 @@ def secret_value(secrets: Secrets, qualified_name: str, key: str) -> str:
     if key not in data:
         raise SecretError(f"Secret {qualified_name} has no key {key}; add it")
     return data[key]
+
+
+def trimmed_password(value: str) -> str:
+    """Return a Secret's value without the line end and the byte order mark that `echo` and editors add."""
+    return value.removeprefix("\ufeff").rstrip("\r\n")

@@ -9,11 +9,10 @@ from typing import TYPE_CHECKING, Any
 
 from forebay.api.errors import SecretError
 from forebay.api.manifest_files import find_documents
-from forebay.api.manifests import identify, read_object
+from forebay.api.manifests import identify
 from forebay.api.secret_manifests import is_secret, read_secret
-from forebay.api.secrets import key_lists
 from forebay.api.v1alpha1 import KINDS
-from forebay.runtime import ConfigDocument, Secret
+from forebay.runtime import Secret
 from forebay.runtime.config.narrowing import Manifest, StatedConfig
 
 if TYPE_CHECKING:
@@ -22,24 +21,19 @@ if TYPE_CHECKING:
 _UNREADABLE: dict[str, Any] = {}
 
 
-def read_stated(paths: Iterable[Path], running: Iterable[ConfigDocument] = ()) -> StatedConfig:
+def read_stated(paths: Iterable[Path]) -> StatedConfig:
     """Read all manifests and Secrets that can be parsed from the files, even if the files have errors.
 
     A resource that appears twice with different content is treated as unreadable, because the outdated copy could bring
-    back an old key or password. `running` are the configurations in use. They show which Secret values are lists of
-    device keys, which damaged files may no longer reveal.
+    back an old key or password.
     """
-    nodes = (
-        manifest for document in running for manifest in document.manifests if manifest.get("kind") == "ConduitNode"
-    )
-    lists = key_lists(read_object(node, lenient=True).resource for node in nodes)
     manifests: dict[Identity, Manifest] = {}
     texts: dict[str, dict[str, str]] = {}
     problems: list[str] = []
     for document in find_documents(paths, problems, salvage=True):
         if is_secret(document.value):
             try:
-                _add_unless_conflicting(texts, *read_secret(document.value, lists))
+                _add_unless_conflicting(texts, *read_secret(document.value))
             except SecretError:
                 texts["{1}/{2}".format(*identify(document.value).identity)] = _UNREADABLE
         else:

@@ -232,8 +232,7 @@ class ServiceGroup:
             await host.reconfigure(document)
 
     async def _apply_revocations(self) -> None:
-        running = [host.document for host in self.hosts.values()]
-        stated = await asyncio.to_thread(read_stated, self._config.files, running)
+        stated = await asyncio.to_thread(read_stated, self._config.files)
         for identity, host in self.hosts.items():
             if not stated.manifests.get(identity):
                 log.error("access rules unchanged: the manifest is unreadable or repeated", resource="/".join(identity))

@@ -18,7 +18,7 @@ from forebay.api.foreign_objects import is_foreign
 from forebay.api.kubectl_forms import adopt_kubectl_forms
 from forebay.api.manifest_files import KUSTOMIZATION_FILES, SUFFIXES, find_documents
 from forebay.api.serialization import dump_manifests
-from forebay.api.text_file import MAX_TEXT_BYTES, decode_text
+from forebay.api.text_file import MAX_TEXT_BYTES, read_text
 from forebay.util.command_errors import InputError
 
 Manifest = dict[str, Any]
@@ -185,21 +185,13 @@ def write_file(path: Path, content: bytes, *, is_private: bool) -> None:
 
 
 def _read(file: Path) -> Iterator[_Document]:
-    with file.open("rb") as stream:
-        data = stream.read(MAX_TEXT_BYTES + 1)
-    try:
-        text = decode_text(data) if len(data) <= MAX_TEXT_BYTES else None
-    except UnicodeDecodeError:
-        text = None
-    if text is None:
-        problem = f"{file} is not a text file of at most {MAX_TEXT_BYTES >> 20} MiB"
-        raise InputError(problem, "Remove it, or specify another directory with --to.")
+    text = read_text(file)
     for part in _DOCUMENT_START.split(text):
         try:
-            values = [_resource(parsed) for parsed in parse_documents(str(file), part)]
+            values = [_resource(parsed) for parsed in parse_documents(str(file), part.encode())]
         except ManifestError:
             # This raises an error with its line in the file, unless the part is only a directive of the next.
-            for document in parse_documents(str(file), text):
+            for document in parse_documents(str(file), text.encode()):
                 _resource(document)
             values = []
         yield _Document(file.name, part, values[0] if len(values) == 1 else None)

@@ -19,13 +19,13 @@ def source(key):
     return {"secretRef": {"name": "keys", "key": key}}
 
 
-def write(path, ports, names, **spec):
-    """Write a ConduitNode, and a Secret whose list of these devices is in UTF-16."""
+def write(path, ports, names, encoding="utf-8-sig", **spec):
+    """Write a ConduitNode, and a Secret that lists these devices."""
     spec["listeners"] = {name: {"port": port} for name, port in ports.items()}
     rule = {"name": "fleet", "keysFrom": source("devices")}
     spec["authentication"] = {"keys": [{"id": 1, "keyFrom": source("shared")}], "devices": [rule]}
     node = {"apiVersion": "forebay.dev/v1alpha1", "kind": "ConduitNode", "metadata": {"name": "plant"}, "spec": spec}
-    lines = "".join(f"{name}:{key_of(name)}\r\n" for name in names).encode("utf-16")
+    lines = "".join(f"{name}:{key_of(name)}\r\n" for name in names).encode(encoding)
     values = {"stringData": {"shared": SHARED}, "data": {"devices": b64encode(lines).decode()}}
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "keys"}, **values}
     path.write_text(f"{json.dumps(node)}\n---\n{json.dumps(secret)}")
@@ -36,7 +36,8 @@ def device(name, port):
     return Node(ConduitNodeSettings("udp/127.0.0.1:0", peers=peers, lease=60, peer_id=name.encode(), keys=keys))
 
 
-async def test_merge_of_only_the_list_revokes_a_device(tmp_path):
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+async def test_merge_of_only_the_list_revokes_a_device(tmp_path, encoding):
     file, ports = tmp_path / "plant.yaml", {name: free_port() for name in ("udp", "grpc", "health")}
     address = f"127.0.0.1:{ports['grpc']}"
     write(file, ports, ["oven"])
@@ -46,10 +47,11 @@ async def test_merge_of_only_the_list_revokes_a_device(tmp_path):
         ConduitClient.connect(address) as client,
     ):
         await oven.until(lambda: oven.peers)
-        write(file, ports, [])
+        write(file, ports, ["kiln"], encoding)
         file.write_text(file.read_text().partition("---")[2])
         applied = await forebay("apply", "-f", file, "--merge", "--address", address, "--data", tmp_path / "data")
-        assert (applied.err, list((await client.node()).peers)) == ("", [])
+        assert ("save it as UTF-8" in applied.err) == (encoding == "utf-16")
+        assert not (await client.node()).peers
 
 
 async def test_sighup_revokes_a_device_beside_an_error_that_apply_refuses(tmp_path):

@@ -101,7 +101,7 @@ def test_spill_url_is_read_from_a_secret_and_hidden_in_repr():
 def test_missing_spill_secret_is_a_violation_of_the_spill_only():
     selection = selected(spill(**FROM_SECRET), announcer(**WITH_SPILL), forwarder("a"))
     assert (selection.url, names(selection.forwarders)) == ("", ["a"])
-    problem = "key url not found in Secret redis: create the Secret or add the key"
+    problem = "key url not found in Secret redis: create the Secret or add the key in UTF-8"
     assert violations_by_resource(selection.results) == {("Spill", "main"): [("spec.urlFrom.secretRef", problem)]}
 
 

@@ -7,7 +7,7 @@ from forebay.api.errors import ManifestError
 
 
 def read(text):
-    documents = list(parse_documents("f.yaml", text))
+    documents = list(parse_documents("f.yaml", text.encode()))
     for document in documents:
         document.check()
     return [document.value for document in documents]
@@ -35,16 +35,16 @@ def test_yaml_time_of_day_is_parsed_as_a_string():
 def test_a_series_of_json_objects_keeps_its_characters_and_lines():
     text = '\t{"a": "\\ud83d\\ude00\\/\x85\x7f"}\n{\n\t"b": 1}{"c": 2}'
     assert read(text) == [{"a": "\U0001f600/\x85\x7f"}, {"b": 1}, {"c": 2}]
-    assert list(parse_documents("f.json", text))[1].location(("b",)) == "f.json:3"
+    assert list(parse_documents("f.json", text.encode()))[1].location(("b",)) == "f.json:3"
 
 
 def test_line_numbers_are_relative_to_the_file_not_the_document():
-    [_, document] = parse_documents("f.yaml", "x: 1\n---\na:\n  b:\n  - c: 1\n  - d: 2\n")
+    [_, document] = parse_documents("f.yaml", b"x: 1\n---\na:\n  b:\n  - c: 1\n  - d: 2\n")
     assert document.location(("a", "b", 1, "d")) == "f.yaml:6"
 
 
 def test_location_of_a_missing_field_is_that_of_its_nearest_parent():
-    [document] = parse_documents("f.yaml", "a:\n  b: 1\n")
+    [document] = parse_documents("f.yaml", b"a:\n  b: 1\n")
     assert document.location(("a", "c", "d")) == "f.yaml:1"
 
 
@@ -78,7 +78,7 @@ def test_location_of_a_missing_field_is_that_of_its_nearest_parent():
             "a: !!bool x\n", "f.yaml:1: a: is not valid for its YAML tag; use a string", id="truth value that is none"
         ),
         pytest.param("a: [1\nb: }\n", "f.yaml:2: invalid YAML: ", id="syntax"),
-        pytest.param("a: \x01\n", "f.yaml: invalid YAML: unacceptable character", id="control character"),
+        pytest.param("a: \x01\n", "f.yaml:1: is not UTF-8 text, or has a control character", id="control character"),
         pytest.param("[" * 60 + "]" * 60, "is nested too deeply; use at most 50 levels", id="deep"),
         pytest.param("[" * 500_000 + "]" * 500_000, "f.yaml:1: is nested too deeply", id="very deep"),
         pytest.param("- " * 500_000, "f.yaml:1: is nested too deeply", id="very deep block"),

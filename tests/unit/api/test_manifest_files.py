@@ -235,7 +235,7 @@ def test_json_that_is_no_backup_adds_its_resources(tmp_path, text):
 def test_a_json_manifest_in_unmarked_utf16_is_an_error(tmp_path):
     write(tmp_path, {"a.yaml": spill("a")})
     (tmp_path / "b.json").write_text(json.dumps(spill("b")), encoding="utf-16-le")
-    assert "b.json: is binary, or UTF-16 without a byte order mark" in problems(tmp_path)
+    assert "b.json:1: is not UTF-8 text" in problems(tmp_path)
 
 
 def test_a_json_file_that_is_named_beside_its_directory_is_read_once(tmp_path):
@@ -253,7 +253,7 @@ def test_standard_input_is_kept_for_a_reload(monkeypatch, request):
 @pytest.mark.parametrize(
     ("secrets", "problem"),
     [
-        ([secret(data={"url": "/w=="})], "Secret/redis: data.url is not base64-encoded UTF-8"),
+        ([secret(data={"url": "/w=="})], "Secret/redis: data.url is not UTF-8 text; save it as UTF-8"),
         ([secret(stringData={"url": "redis://a"})] * 2, "Secret/redis: is a duplicate"),
     ],
 )

@@ -63,7 +63,7 @@ def test_errors_from_all_manifest_files_are_reported_together(tmp_path):
             "invalid YAML",
             "did not find expected node content; indent with spaces and quote strings that contain special characters",
         ],
-        ["invalid UTF-8 at byte 3; save the file as UTF-8"],
+        ["is not UTF-8 text, or has a control character; save it as UTF-8"],
         ["cannot be read", "No such file or directory; check the path and its permissions"],
         ["Peerfeed/peer-b", "spec.port"],
         ["Peerfeed/peer-b", "spec.window"],

@@ -13,7 +13,7 @@ def one_file(**fields):
     return FileDescriptorSet(file=[{"name": "a.proto", "message_type": [{"name": "A"}], **fields}]).SerializeToString()
 
 
-@pytest.mark.parametrize("encoding", ["ascii", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["ascii", "utf-8-sig"])
 def test_descriptor_set_may_be_in_base64(encoding):
     text = base64.encodebytes(descriptor_set()).decode().encode(encoding)
     assert load_message_type(text, ".shop.Order") == order_type()

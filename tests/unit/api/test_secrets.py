@@ -31,7 +31,7 @@ def test_other_manifests_are_not_recognized_as_secrets(value):
         ({"metadata": 5}, "Secret: metadata.name is required; add it"),
         ({"metadata": {"name": "a", "namespace": 5}}, "Secret/a: metadata.namespace is not a string"),
         ({"stringdata": {}}, "Secret/redis: stringdata is an unknown field; expected one of apiVersion, data"),
-        ({"data": {"a": "hunter2!"}}, "Secret/redis: data.a is not base64-encoded UTF-8; put plain text in stringData"),
+        ({"data": {"a": "hunter2!"}}, "Secret/redis: data.a is not base64; put plain text in stringData"),
         (
             {"stringData": {"a": 5}},
             "Secret/redis: stringData is not a map of strings; quote each value",

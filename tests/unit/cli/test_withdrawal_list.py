@@ -6,7 +6,7 @@ from forebay.cli.errors import InputError
 from forebay.cli.outfeed.withdraw import parse_list
 
 
-@pytest.mark.parametrize("encoding", ["ascii", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["ascii", "utf-8-sig"])
 def test_blank_lines_and_surrounding_spaces_are_ignored(encoding):
     assert parse_list("<1@a>\r\n\r\n <2@a>\t".encode(encoding)) == ["<1@a>", "<2@a>"]
 

@@ -2,7 +2,6 @@
 
 import json
 from base64 import b64encode
-from codecs import BOM_UTF16_BE
 
 import pytest
 
@@ -21,9 +20,9 @@ def source(key):
     return {"secretRef": {"name": "keys", "key": key}}
 
 
-def write(path, key_list, shared=b"s" * 16, shared_from="shared", **spec):
+def write(path, key_list, shared=b"s" * 16, **spec):
     rule = {"name": "ovens", "keysFrom": source("ovens")}
-    spec["authentication"] = {"keys": [{"id": 1, "keyFrom": source(shared_from)}], "devices": [rule]}
+    spec["authentication"] = {"keys": [{"id": 1, "keyFrom": source("shared")}], "devices": [rule]}
     node = {"apiVersion": "forebay.dev/v1alpha1", "kind": "ConduitNode", "metadata": {"name": "plant"}, "spec": spec}
     data = {"ovens": b64encode(key_list).decode(), "shared": b64encode(shared).decode()}
     secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "keys"}, "data": data}
@@ -37,52 +36,29 @@ def admitted(manifests, document):
 
 
 @pytest.mark.parametrize("line_end", ["\n", "\r\n", "\r"])
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "cp1252", "utf-16", "utf-16-be"])
-def test_list_admits_its_devices_in_any_encoding(tmp_path, encoding, line_end):
-    mark = BOM_UTF16_BE if encoding == "utf-16-be" else b""
-    manifests = read_files(write(tmp_path, mark + LIST.replace("\n", line_end).encode(encoding)))
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_list_admits_its_devices_with_any_line_ends(tmp_path, encoding, line_end):
+    manifests = read_files(write(tmp_path, LIST.replace("\n", line_end).encode(encoding)))
     assert admitted(manifests, build_document(manifests, 1)) == KEYS
 
 
-def test_invalid_byte_spoils_only_its_own_line(tmp_path):
-    manifests = read_files(write(tmp_path, LIST.encode().replace(b"o\n", b"o\xe2\n")))
-    assert admitted(manifests, build_document(manifests, 1)) == {"kiln": KEYS["kiln"]}
+@pytest.mark.parametrize("encoding", ["utf-16", "cp1252"])
+def test_list_that_is_not_utf8_is_an_error_or_in_a_merge_a_warning(tmp_path, encoding):
+    paths = write(tmp_path, LIST.encode(encoding))
+    with pytest.raises(ManifestError, match=r"data\.ovens is not UTF-8 text; save it as UTF-8"):
+        read_files(paths)
+    [warning] = read_files([tmp_path / "keys.json"], partial=True).warnings
+    assert "data.ovens counts as empty: it is not UTF-8 text; save it as UTF-8" in warning
 
 
-def test_reload_of_invalid_files_revokes_only_what_a_list_in_utf16_omits(tmp_path):
+@pytest.mark.parametrize(("encoding", "names"), [("utf-8", {"kiln"}), ("utf-16", set())])
+def test_reload_of_invalid_files_admits_only_the_devices_of_a_readable_list(tmp_path, encoding, names):
     manifests = read_files(write(tmp_path, LIST.encode()))
-    running = build_document(manifests, 1)
-    paths = write(tmp_path, LIST.replace("oven", "#").encode("utf-16"), lease="never")
-    document = narrowed(running, read_stated(paths, [running]), manifests.resources[0].identity)
-    assert admitted(manifests, document) == {"kiln": KEYS["kiln"]}
+    paths = write(tmp_path, LIST.replace("oven", "#").encode(encoding), lease="never")
+    document = narrowed(build_document(manifests, 1), read_stated(paths), manifests.resources[0].identity)
+    assert admitted(manifests, document).keys() == names
 
 
 def test_shared_key_keeps_its_exact_bytes(tmp_path):
     shared = "\ufeff" + "s" * 16 + "\r\n"
     assert read_files(write(tmp_path, b"", shared.encode())).secrets["default/keys"]["shared"] == shared
-
-
-@pytest.mark.parametrize("key", ["shared", "ovens"])
-def test_value_that_is_used_as_a_shared_key_must_be_utf8(tmp_path, key):
-    binary = ("s" * 16).encode("utf-16")
-    with pytest.raises(ManifestError, match=f"data.{key} is not base64-encoded UTF-8"):
-        read_files(write(tmp_path, binary, binary, shared_from=key))
-
-
-def test_merged_list_in_utf16_is_read_beside_its_node_as_the_warning_says(tmp_path):
-    paths = write(tmp_path, LIST.encode("utf-16"))
-    [warning] = read_files([tmp_path / "keys.json"], partial=True).warnings
-    assert "also pass its ConduitNode" in warning
-    assert read_files(paths, partial=True).secrets["default/keys"]["ovens"] == LIST
-
-
-def test_list_in_utf16_is_read_without_its_node_if_the_service_names_it(tmp_path):
-    write(tmp_path, LIST.encode("utf-16"))
-    manifests = read_files([tmp_path / "keys.json"], partial=True, lists=["default/keys/ovens"])
-    assert (manifests.secrets["default/keys"]["ovens"], manifests.warnings) == (LIST, ())
-
-
-def test_former_list_that_is_now_a_shared_key_must_be_utf8(tmp_path):
-    paths = write(tmp_path, LIST.encode(), ("s" * 16).encode("utf-16"))
-    with pytest.raises(ManifestError, match=r"data\.shared is not base64-encoded UTF-8"):
-        read_files(paths, partial=True, lists=["default/keys/shared"])

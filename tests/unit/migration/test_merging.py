@@ -148,7 +148,7 @@ def test_logins_that_collide_change_nothing(run, to):
     [
         (".forebay-imports", b"[", "is damaged"),
         ("other.yaml", b"a: 1\n---\nb: [\n", r"other\.yaml:4"),
-        ("other.yaml", b"\xff\xfe\xff", "not a text file"),
+        ("other.yaml", b"\xff\xfe\xff", "not UTF-8 text"),
         ("store.yaml", b"{kind: Store, metadata: {name: main}, spec: [1]}", "is invalid"),
     ],
 )

@@ -9,8 +9,6 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from forebay.api.manifests import read_object
-from forebay.api.secrets import key_lists
 from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.configuration import referenced_secrets
 from forebay_operator.configuration.secrets import WITHOUT_SECRETS
@@ -54,12 +52,11 @@ class ReferencedSecrets:
         readings = await asyncio.to_thread(_readings, referring, self._readings.get(service, {}))
         names = frozenset[str]().union(*(reading.names for reading in readings.values()))
         self._secrets.expire(service, (name for item in readings.values() if item.texts is None for name in item.names))
-        lists = key_lists(read_object(body, lenient=True).resource for body in referring if service[0] == "ConduitNode")
-        found = await self._secrets.texts(service, names, depth, lists)
+        found = await self._secrets.texts(service, names, depth)
         changed = (item for item in readings.values() if item.texts not in (None, _texts(item, found)))
         if siblings := [name for item in changed if len(item.names) > 1 for name in item.names]:
             self._secrets.expire(service, siblings)
-            found = await self._secrets.texts(service, names, Depth.RECONCILE, lists)
+            found = await self._secrets.texts(service, names, Depth.RECONCILE)
         self._readings[service] = {
             identity: Reading(item.spec, item.names, _texts(item, found)) for identity, item in readings.items()
         }

@@ -12,13 +12,12 @@ from datetime import datetime
 from itertools import islice
 from typing import NamedTuple
 
-from forebay.api.secret_manifests import decode_key_list
 from forebay_operator.body import Identity
 from forebay_operator.configuration import secret_texts
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.secret_store import SecretStore, resource_version, secret_bytes
+from forebay_operator.reconcile.secret_store import SecretStore, resource_version
 
 Texts = Mapping[str, str]
 CHECK_BATCH = 16
@@ -38,8 +37,6 @@ class Copy(NamedTuple):
 
     version: str = ""
     texts: Texts | None = None
-    binary: Mapping[str, bytes] = {}
-    """The Secret's values that are not valid UTF-8, by key."""
 
     @property
     def is_large(self) -> bool:
@@ -82,15 +79,11 @@ class SecretCache:
         self._now = now
         self._cached: defaultdict[Identity, Cached] = defaultdict(Cached)
 
-    async def texts(
-        self, resource: Identity, names: Collection[str], depth: Depth, lists: Iterable[tuple[str, str]] = ()
-    ) -> dict[str, Texts]:
+    async def texts(self, resource: Identity, names: Collection[str], depth: Depth) -> dict[str, Texts]:
         """Return the values of the named Secrets by `namespace/name`, leaving out Secrets that do not exist.
 
         At `Depth.VERIFY`, the Secrets that no watch covers are first checked for changes, unless a poll has already
-        done that. `lists` has the Secret name and key of each value that is a list of device keys. Unlike other values,
-        those need not be valid UTF-8. For an unchanged Secret, the same Python object is returned as before, unless the
-        Secret has such a list that is not valid UTF-8.
+        done that. For an unchanged Secret, the same Python object is returned as before.
         """
         cached = self._cached[resource]
         if depth >= Depth.VERIFY:
@@ -111,11 +104,7 @@ class SecretCache:
         cached.copies = copies | dict(zip(due, read, strict=True))
         edited = (name for name in due if copies[name].version not in ("", cached.copies[name].version))
         cached.edited_at = max((noticed[name] for name in edited if name in noticed), default=cached.edited_at)
-        found = {name: copy.texts for name, copy in cached.copies.items() if copy.texts is not None}
-        for name, key in lists:
-            if data := cached.copies[name].binary.get(key):
-                found[name] = {**found[name], key: decode_key_list(data)}
-        return found
+        return {name: copy.texts for name, copy in cached.copies.items() if copy.texts is not None}
 
     def edited_at(self, resource: Identity) -> datetime | None:
         """Return when the operator last noticed that a Secret of this resource was edited or deleted, or None.
@@ -206,8 +195,7 @@ class SecretCache:
                 return known
             if found := await self._secrets.find(namespace, short):
                 texts = secret_texts(found)
-                binary = {key: data for key, data in secret_bytes(found).items() if key not in texts}
-                return Copy(resource_version(found), known.texts if texts == known.texts else texts, binary)
+                return Copy(resource_version(found), known.texts if texts == known.texts else texts)
         return Copy()
 
 

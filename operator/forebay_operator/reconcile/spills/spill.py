@@ -142,7 +142,7 @@ class SpillReconciler:
         title = f"{spill.metadata.namespace}/{name}"
         texts = await self._context.secret_cache.texts(spill.identity, [title], depth)
         if key not in texts.get(title, {}):
-            problem = f"spec.urlFrom.secretRef: Secret {name} is missing, or has no text under key {key}: add it"
+            problem = f"spec.urlFrom.secretRef: Secret {name} is missing, or has no UTF-8 text under key {key}: add it"
             raise MissingError("SecretMissing", problem)
 
     async def _observe(self, key: Key) -> Outcome:

@@ -195,7 +195,7 @@ def pub(
         bool,
         typer.Option(
             "--lines",
-            help="Publish each line of the files as a sample. Text with a byte order mark becomes plain UTF-8.",
+            help="Publish each line of the files as a sample.",
         ),
     ] = False,
     unreliable: Annotated[

@@ -8,8 +8,6 @@ from contextlib import asynccontextmanager, contextmanager
 from ipaddress import IPv4Address
 from math import inf
 
-from forebay.api.device_keys import DEVICE_KEY
-from forebay.api.text_file import UTF16_MARKS, decode_text
 from forebay.api.v1alpha1.conduitnode import DEVICE_NAME
 from forebay.cli.conduit.bridge import as_input_error, parse_key
 from forebay.cli.conduit.choices import CongestionChoice, ModeChoice, SlowChoice
@@ -49,13 +47,9 @@ def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str], device:
 
 
 def _device_key(content: bytes) -> bytes:
-    """Return the key from the content of a device's key file, without surrounding whitespace.
-
-    A device key is also accepted in the other text encodings that editors use.
-    """
-    text = decode_text(content, "replace").strip()
+    """Return the key from the content of a device's key file, without a byte order mark or surrounding whitespace."""
     # `--device` also works with a shared key, which may be binary.
-    return text.encode() if DEVICE_KEY.fullmatch(text) else content.strip()
+    return content.removeprefix(BOM_UTF8).strip()
 
 
 def _joining_remedy(settings: ConduitNodeSettings) -> str:
@@ -66,9 +60,9 @@ def _joining_remedy(settings: ConduitNodeSettings) -> str:
     if not settings.keys:
         return "Check --join, and add --key if the node has keys."
     if settings.peer_id:
-        return "Check --join, and that the node lists the name in --device with the key in --key."
+        return "Check --join, and that the node lists the name in --device with the key in --key, which must be UTF-8."
     remedy = "Check --join and --key, and add --device if the key is a device's."
-    if any(key.endswith(b"\n") or key.startswith((BOM_UTF8, *UTF16_MARKS)) for key in settings.keys.values()):
+    if any(key.endswith(b"\n") or key.startswith(BOM_UTF8) for key in settings.keys.values()):
         remedy += " The key file has a final line break or a byte order mark, which counts as part of a shared key."
     return remedy
 

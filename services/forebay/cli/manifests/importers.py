@@ -15,7 +15,7 @@ from forebay.api.document import Loader
 from forebay.api.manifests import read_object, read_objects
 from forebay.api.secrets import is_secret
 from forebay.api.serialization import dump_manifests
-from forebay.api.text_file import MAX_TEXT_BYTES, UTF16_MARKS, decode_text
+from forebay.api.text_file import MAX_TEXT_BYTES, decode_text
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
@@ -41,22 +41,16 @@ WRONG_KINDS = {
     re.compile(r"^[ {-]*\"?apiVersion\"?:", re.MULTILINE): "is a manifest already; pass it to `forebay apply -f`",
     re.compile(r"\A\s*<(?:!doctype|html|\?xml)", re.IGNORECASE): "is a web page; download the raw file instead",
     re.compile(r"\Ad[0-9]{1,2}:[a-z]"): "is a torrent; list its trackers in a text file, one URL per line",
-    # The second byte of gzip, 0x8b, is U+2039 in Windows-1252.
-    re.compile(r"\A(?:\x1f\u2039|PK\x03\x04|BZh[1-9]|\xfd7zXZ)"): "is compressed; unpack it first",
-    re.compile(r"\x00"): "is not a text file",
+    re.compile(r"\A(?:\x1f\udc8b|PK\x03\x04|BZh[1-9]|\udcfd7zXZ)"): "is compressed; unpack it first",
+    re.compile(r"\x00"): "is not UTF-8 text; save it as UTF-8",
 }
 """Patterns that recognize files which are often passed to `forebay import` by mistake, with an error text each."""
 WORKERS_ADVICE = (
     "Set spec.forwarding.workers to 200 in announcer.yaml, unless the trackers limit concurrent requests.\n"
     "With the default, a client that starts thousands of torrents has some of its announces refused."
 )
-_STRAY_BYTES = {0xDC00 + byte: bytes([byte]).decode("cp1252", "replace") for byte in range(0x80, 0x100)}
-"""A `str.translate` table that replaces bytes which are not valid UTF-8 with their Windows-1252 characters.
-
-Its keys are the surrogates that `surrogateescape` decoding produces for such bytes. Latin-1 is not used, because it
-would turn some of them into control characters or line breaks.
-"""
-_STRAY_BYTE_IN_SETTING = re.compile(r"(?![ \t]*#)(?:(?![ \t]#).)*?[\udc80-\udcff]")
+_STRAY_BYTE_IN_SETTING = re.compile(r"""(?![ \t]*#)(?:(?![ \t]#[^"']*$).)*?[\udc80-\udcff]""")
+"""Matches a line with a byte that is not UTF-8 outside of a comment. A `#` before a quote may be part of a value."""
 
 
 @dataclass(frozen=True)
@@ -173,22 +167,20 @@ def import_definitions(export: str, to: Path | None, name: str, *, protect: bool
 
 
 def read_text(path: Path) -> str:
-    """Return the content of a file. Raises `InputError` if it is too large, and `OSError`."""
+    """Return the text of a file. Raises `InputError` if it is too large or no configuration file, and `OSError`."""
     with path.open("rb") as file:
         data = file.read(MAX_FILE_BYTES + 1)
     if len(data) > MAX_FILE_BYTES:
         raise InputError(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB", "Specify a configuration file.")
-    if data.startswith(UTF16_MARKS):
-        try:
-            return decode_text(data)
-        except UnicodeDecodeError:
-            data = data[2:]
-    # Files from old servers may mix encodings, so only the bytes that are not UTF-8 are taken for a legacy one.
+    # Files from old servers may have comments in other encodings, which do no harm.
     text = decode_text(data, errors="surrogateescape")
-    guessed = (number for number, line in enumerate(text.split("\n"), 1) if _STRAY_BYTE_IN_SETTING.match(line))
-    if "\0" not in text and (number := next(guessed, 0)):
-        echo(f"Warning: {path}:{number} is not UTF-8, and was read as Windows-1252. Check the result.", err=True)
-    return text.translate(_STRAY_BYTES)
+    for pattern, problem in WRONG_KINDS.items():
+        if pattern.search(text):
+            raise InputError(f"{path} {problem}")
+    for number, line in enumerate(text.split("\n"), 1):
+        if _STRAY_BYTE_IN_SETTING.match(line):
+            raise InputError(f"{path}:{number}: is not UTF-8 text", "Save it as UTF-8.")
+    return text
 
 
 def _one_importer(sources: Sequence[Source]) -> Importer:
@@ -200,11 +192,10 @@ def _one_importer(sources: Sequence[Source]) -> Importer:
 
 def _detect_importer(source: Source) -> Importer:
     path, text = source
-    problem = next((problem for pattern, problem in WRONG_KINDS.items() if pattern.search(text)), "")
-    importer = None if problem else next((option for option in IMPORTERS if option.accepts(path, text)), None)
+    importer = next((option for option in IMPORTERS if option.accepts(path, text)), None)
     if importer is None:
         known = "; ".join(option.files for option in IMPORTERS)
-        problem = problem or ("has an unsupported format" if text.strip() else "is empty")
+        problem = "has an unsupported format" if text.strip() else "is empty"
         raise InputError(f"{path} {problem}", f"Supported files: {known}.")
     return importer
 

@@ -1,6 +1,5 @@
 """Implements `forebay outfeed withdraw`."""
 
-import codecs
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -34,12 +33,11 @@ def parse_list(data: bytes) -> list[str]:
     """Parse a list of message IDs with one ID per line, skipping blank lines. Raises `InputError`."""
     if len(data) > MAX_INPUT_BYTES:
         raise InputError(f"standard input is over the limit of {MAX_INPUT_BYTES >> 20} MiB", "Split the list.")
-    is_utf_16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    lines = map(str.strip, data.decode("utf-16" if is_utf_16 else "utf-8-sig", "replace").splitlines())
+    lines = map(str.strip, data.decode("utf-8-sig", "replace").splitlines())
     return [_checked(line, f"line {number}") for number, line in enumerate(lines, 1) if line]
 
 
 def _checked(message_id: str, place: str) -> str:
     if message_id_problem(message_id.encode("utf-8", "replace")) or not message_id.isascii():
-        raise InputError(f"{place} is not a message-id: {message_id!r:.300}", "Write it as <name@domain>.")
+        raise InputError(f"{place} is not a message-id: {message_id!r:.300}", "Write it as <name@domain>, in UTF-8.")
     return message_id

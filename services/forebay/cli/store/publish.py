@@ -1,17 +1,18 @@
 """Implements `forebay store publish`: reads bodies from arguments, files or standard input and publishes them."""
 
 import asyncio
+import codecs
 import os
 import shlex
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
 from forebay.cli.blocking_input import check_readable, in_daemon_thread, open_input, read_input
 from forebay.cli.errors import IncompleteError, InputError
-from forebay.cli.marked_text import as_utf8
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.store.login import connect
@@ -123,7 +124,10 @@ def _line_batches(path: Path) -> Iterator[list[bytes]]:
     """
     rest = bytearray()
     with open_input(path) as file:
-        for data in as_utf8(iter(partial(file.read1, READ_BYTES), b""), path):
+        first = file.readline(READ_BYTES).removeprefix(codecs.BOM_UTF8)
+        if first.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            raise InputError(f"{path} is UTF-16, whose lines cannot be split as bytes", "Save it as UTF-8.")
+        for data in chain([first], iter(partial(file.read1, READ_BYTES), b"")):
             start, *lines = data.split(b"\n")
             rest += start
             _checked(rest, path)

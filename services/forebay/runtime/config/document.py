@@ -41,7 +41,7 @@ class ConfigDocument:
         """Return the value of a Secret key. Raises `FieldError` for the field `source` if it is missing."""
         value = self.secrets.get(f"{namespace}/{name}", {}).get(key)
         if value is None:
-            raise FieldError(source, f"key {key} not found in Secret {name}: create the Secret or add the key")
+            raise FieldError(source, f"key {key} not found in Secret {name}: create the Secret or add the key in UTF-8")
         return value
 
     def referenced_key(self, namespace: str, name: str, key: str, source: str) -> bytes:

@@ -5,8 +5,6 @@ from importlib.metadata import version
 
 from grpc.aio import ServicerContext
 
-from forebay.api.manifests import read_object
-from forebay.api.secrets import key_lists
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceServicer
 from forebay.runtime.config.applier import Configuration
@@ -78,11 +76,6 @@ class ConfigServicer(ConfigServiceServicer):
                 pb.SpillBacklog(**backlog._asdict()) for backlog in self._state.spill_backlogs()
             )
             response.packable_bytes = self._state.packable_bytes()
-            manifests = self._configuration.document.manifests
-            nodes = (
-                read_object(node, lenient=True).resource for node in manifests if node.get("kind") == "ConduitNode"
-            )
-            response.key_lists.extend(sorted(map("/".join, key_lists(nodes))))
             if usage := self._state.spill_usage():
                 response.spill_usage.CopyFrom(pb.SpillUsage(**usage._asdict()))
         return response

@@ -209,20 +209,19 @@ def _google(environment: Mapping[str, str]) -> tuple[str, dict[str, str]]:
             f"cannot read the file that {_GOOGLE_FILE} names ({error.strerror}): "
             f"correct the path, or set {_GOOGLE_KEY} to the key's JSON"
         ) from None
-    key = data.decode(json.detect_encoding(data), errors="replace")
-    if _json_object(key).get("type") == "authorized_user":  # the login of gcloud, which the libraries read only there
+    if _json_object(data).get("type") == "authorized_user":  # the login of gcloud, which the libraries read only there
         return endpoint, config | {"google_application_credentials": path}
-    return endpoint, config | _google_key(_GOOGLE_FILE, key)
+    return endpoint, config | _google_key(_GOOGLE_FILE, data)
 
 
-def _google_key(variable: str, text: str) -> dict[str, str]:
+def _google_key(variable: str, text: str | bytes) -> dict[str, str]:
     key = _json_object(text)
     if not all(isinstance(key.get(name), str) for name in ("private_key", "private_key_id", "client_email")):
         raise ValueError(f"{variable} has no key of a service account: use the JSON of such a key, unchanged")
-    return {"google_service_account_key": text}
+    return {"google_service_account_key": json.dumps(key)}
 
 
-def _json_object(text: str) -> dict[str, object]:
+def _json_object(text: str | bytes) -> dict[str, object]:
     try:
         parsed = json.loads(text)
     except ValueError, RecursionError:

@@ -12,6 +12,7 @@ from typing import Any
 
 from forebay.api import read_objects
 from forebay.api.password_file import PasswordFile, parse_password_file
+from forebay.api.secrets import trimmed_password
 from forebay.api.store_names import team_of
 from forebay.api.v1alpha1 import Store, StoreUser
 from forebay.api.v1alpha1.peer_settings import PasswordSource
@@ -236,8 +237,7 @@ def _authorities(user: StoreUser, document: ConfigDocument) -> frozenset[bytes]:
 def _password(user: StoreUser, document: ConfigDocument, source: PasswordSource, field_name: str) -> PasswordHash:
     path = f"spec.{field_name}.secretRef"
     value = document.referenced(user.metadata.namespace, source.secret_ref.name, source.secret_ref.key, path)
-    # `echo` and editors add a line end or a byte order mark that is not part of the password.
-    text = value.reveal().removeprefix("\ufeff").rstrip("\r\n")
+    text = trimmed_password(value.reveal())
     if not text or "\0" in text:
         raise FieldError(path, "the value is empty or contains a zero byte: fix the Secret")
     try:

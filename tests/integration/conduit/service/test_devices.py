@@ -92,12 +92,6 @@ async def test_missing_key_file_locks_out_its_devices_until_it_returns(plant, jo
     await oven.until(lambda: oven.peers)
 
 
-@pytest.mark.quick
-async def test_status_names_the_key_lists_so_that_a_merge_can_decode_them(plant):
-    status = await plant.status()
-    assert [name.rpartition("/")[2] for name in status.key_lists] == ["devices"]
-
-
 async def test_device_connects_over_tcp(make_node, outside):
     plant = with_devices(make_node("plant", listeners={"tcp": {"port": free_port()}}), "oven")
     await plant.start()

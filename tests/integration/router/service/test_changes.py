@@ -205,7 +205,7 @@ async def test_udp_port_conflict_is_reported_and_existing_routes_remain(pair):
 @pytest.mark.parametrize(
     ("key", "problem"),
     [
-        pytest.param("", "key key not found in Secret links: create the Secret or add the key", id="missing"),
+        pytest.param("", "key key not found in Secret links: create the Secret or add the key in UTF-8", id="missing"),
         pytest.param("short", "the key must be 16 to 64 bytes, not 5", id="short"),
     ],
 )

@@ -21,8 +21,8 @@ def settings_with(tmp_path):
 
 
 @pytest.mark.parametrize("line_end", ["", "\n", "\r\n", "\r"])
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_key_of_a_device_is_read_in_any_encoding(settings_with, encoding, line_end):
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
+def test_key_of_a_device_is_read_with_any_line_end(settings_with, encoding, line_end):
     assert settings_with((KEY + line_end).encode(encoding), "oven").keys == {1: KEY.encode()}
 
 
@@ -35,11 +35,10 @@ def test_shared_key_keeps_its_exact_bytes(settings_with, content, device):
     ("content", "device", "ending"),
     [
         (b"", "", "add --key if the node has keys."),
-        (KEY.encode(), "oven", "with the key in --key."),
+        (KEY.encode("utf-16"), "oven", "with the key in --key, which must be UTF-8."),
         (KEY.encode(), "", "add --device if the key is a device's."),
         (f"{KEY}\n".encode(), "", "counts as part of a shared key."),
         (KEY.encode("utf-8-sig"), "", "counts as part of a shared key."),
-        (KEY.encode("utf-16"), "", "counts as part of a shared key."),
     ],
 )
 def test_failure_to_join_says_how_the_key_can_be_the_reason(settings_with, content, device, ending):

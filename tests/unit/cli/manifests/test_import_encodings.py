@@ -2,7 +2,9 @@
 
 import pytest
 
-from forebay.cli.manifests.importers import read_text
+from forebay.cli.errors import InputError
+from forebay.cli.manifests.importers import import_files, read_text
+from forebay.cli.options import Output
 
 
 @pytest.mark.parametrize("byte", [b"\xe9", b"\x85", b"\x81"])
@@ -13,7 +15,22 @@ def test_a_stray_byte_in_a_comment_changes_nothing_else(tmp_path, capsys, byte):
     assert not capsys.readouterr().err
 
 
-def test_a_setting_in_a_legacy_encoding_gets_a_warning(tmp_path, capsys):
+def test_a_setting_in_a_legacy_encoding_is_an_error(tmp_path):
     (tmp_path / "f").write_bytes(b"# a\npassword \xfc\x80\n")
-    assert read_text(tmp_path / "f") == "# a\npassword \u00fc\u20ac\n"
-    assert "f:2 is not UTF-8" in capsys.readouterr().err
+    with pytest.raises(InputError, match="f:2: is not UTF-8 text"):
+        read_text(tmp_path / "f")
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [
+        ("innfeed.conf", b'peer west {\n ip-name: w.example\n username: a\n password: "a #\xfc"\n}'),
+        ("export.json", b'{"rabbit_version": "4.2.0", "queues": [{"name": "a #\xfc", "vhost": "/", "durable": true}]}'),
+    ],
+    ids=["INN", "RabbitMQ"],
+)
+def test_a_stray_byte_in_a_value_that_resembles_a_comment_is_an_error(tmp_path, name, content):
+    (tmp_path / name).write_bytes(content)
+    with pytest.raises(InputError, match="is not UTF-8 text"):
+        import_files([tmp_path / name], tmp_path / "out", "", Output.JSON)
+    assert not (tmp_path / "out").exists()

@@ -62,7 +62,7 @@ def test_forwarder_import_refuses_to_overwrite_existing_files(tmp_path):
 
 @pytest.mark.parametrize(
     ("content", "problem"),
-    [(b"- uri: ftp://x.example/\n", "ftp is not supported"), (b"- uri: \xff\n", "not a URL")],
+    [(b"- uri: ftp://x.example/\n", "ftp is not supported"), (b"- uri: \xff\n", "not UTF-8")],
     ids=["no tracker", "no text"],
 )
 def test_invalid_tracker_url_is_reported_by_line_and_nothing_is_written(tmp_path, content, problem):
@@ -76,7 +76,7 @@ def test_invalid_tracker_url_is_reported_by_line_and_nothing_is_written(tmp_path
 TRACKER_LIST = "udp://a.example:6969/announce\n\nwss://b.example/announce\n\nhttp://[2001:db8::1]:80/announce\n"
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
 def test_plain_tracker_list_is_imported_with_a_note_for_skipped_entries(tmp_path, capsys, encoding, newline):
     (tmp_path / "trackers.txt").write_text(TRACKER_LIST, encoding, newline=newline)
@@ -101,7 +101,7 @@ def test_a_name_that_looks_like_another_type_is_read_back_as_text(tmp_path, name
         (b"\n<!DOCTYPE html>\nudp://a.example:1", "is a web page"),
         (b"d8:announce17:udp://a.example:14:infod", "is a torrent"),
         (gzip.compress(TRACKER_LIST.encode(), mtime=0), "is compressed"),
-        (b"\xff\xfe\x00", "is not a text file"),
+        (TRACKER_LIST.encode("utf-16"), "is not UTF-8 text; save it as UTF-8"),
         (b"listen: :6969\nage: 180\n", "is not a list of trackers"),
     ],
     ids=range(6),

@@ -37,7 +37,7 @@ def run(tmp_path_factory, capsys):
     return run
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_files_from_a_windows_editor_read_like_clean_ones(run, encoding):
     def save(text):
         return text.replace("listener ", " Listener\t").replace("\n", " \r\n\r\n").encode(encoding)

@@ -5,6 +5,7 @@ from base64 import b64encode
 import pytest
 
 from forebay.api.device_keys import parse_key_file
+from forebay.conduit.configuration import ConduitEnvironment, select
 from forebay_operator.kube.kinds import CONDUIT_NODE, SECRET, STATEFUL_SET
 from support.kube.operator_harness import OperatorHarness, resource
 from support.kube.secret_objects import source, with_texts
@@ -70,12 +71,17 @@ def with_bytes(name, **values):
 
 @pytest.mark.parametrize("how", ["running", "paused", "invalid"])
 @pytest.mark.parametrize("encoding", ["utf-16", "cp1252"])
-async def test_key_file_saved_on_windows_revokes_only_what_it_omits(harness, how, encoding):
+async def test_key_file_that_is_not_utf8_admits_nobody_until_it_is_converted(harness, how, encoding):
     await hold(harness, how)
-    for text, names in ((OVEN + KILN, ["oven", "kiln"]), (KILN, ["kiln"])):
-        harness.apply(with_bytes("ovens", keys=f"# Süd\n{text}".replace("\n", "\r\n").encode(encoding)))
+    harness.apply(with_bytes("ovens", keys=f"# Süd\n{KILN}".encode(encoding)))
+    await harness.settle()
+    assert not key_file(harness)
+    if how == "running":
+        [result] = select(document(harness), ("news", "plant"), ConduitEnvironment()).results
+        assert "add the key in UTF-8" in str(result)
+        harness.apply(with_bytes("ovens", keys=f"# Süd\r\n{KILN}".encode("utf-8-sig")))
         await harness.settle()
-        assert [line.name for line in parse_key_file(key_file(harness))[0]] == names
+        assert [line.name for line in parse_key_file(key_file(harness))[0]] == ["kiln"]
 
 
 async def test_shared_key_in_utf16_is_not_decoded(harness):
