@@ -115,8 +115,8 @@ async def test_top_prints_peers_periodically_until_interrupted(deployment):
 
 async def test_top_can_print_once_as_a_table(deployment):
     result = await deployment.outfeed("top", "--once", "--interval", "0.1")
-    head, *rows = result.out.splitlines()
-    assert head.split()[:2] == ["peer", "state"]
+    head, *rows = result.out.rstrip().split("\n\n")[-1].splitlines()
+    assert {"state", "accepted", "refused", "rejected", "oldest"} <= set(head.split())
     assert sorted(row.split()[0] for row in rows) == ["east", "west"]
 
 
@@ -124,8 +124,10 @@ async def test_top_of_several_outfeeds_labels_each_peer_with_the_outfeed_address
     addresses = [f"127.0.0.1:{deployment.port}", f"localhost:{deployment.port}"]
     options = [word for address in addresses for word in ("--address", address)]
     result = await forebay("top", "west", "--once", "--interval", "0.1", *options)
-    rows = [line.split() for line in result.out.splitlines()[1:]]
-    assert sorted((row[0], row[-1]) for row in rows) == [("west", address) for address in addresses]
+    rows = [line.split() for line in result.out.splitlines() if line.startswith("west")]
+    assert sorted(row[-1] for row in rows) == addresses
+    result = await forebay("outfeed", "top", "west", "--once", "--interval", "0.1", "-o", "json", *options)
+    assert sorted(peer["outfeed"] for peer in json.loads(result.out)["peers"]) == addresses
 
 
 async def test_top_once_fails_when_the_service_is_unavailable(deployment):

@@ -38,6 +38,6 @@ def test_screen_shows_the_longest_queues_that_fit_with_literal_names(capsys):
     assert lines[-1] == "and 94 more"
 
 
-def test_json_keeps_the_peers_of_the_default_outfeed():
+def test_json_has_the_status_of_each_peer():
     peer = peer_item(Ref("Outfeed", "default", "hub"), PeerStatus(name="west"))
     assert [each["name"] for each in as_json(sampled([peer]), [], "now")["peers"]] == ["west"]

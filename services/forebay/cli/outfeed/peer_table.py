@@ -58,11 +58,3 @@ def shortened(number: int) -> str:
     if number < 100_000:
         return f"{number:,}"
     return f"{number // 1000:,}K" if number < 10_000_000 else f"{number // 1_000_000:,}M"
-
-
-def peer_line(peer: pb.PeerStatus) -> str:
-    """Format a peer's status as one line."""
-    counters = peer.counters
-    fields = " ".join(f"{name} {getattr(counters, name)}" for name in (*_SHOWN, "queued"))
-    backlog, rate = peer.backlog.entries, peer.articles_per_second
-    return f"{peer.name} {state_name(peer)}: {fields} backlog {backlog} rate {rate:.0f}/s"

@@ -32,13 +32,9 @@ def top(
 
     Without --address, it finds the services as `forebay status` does. With --output json, it prints one object per
     line.
-
-    If all services are Outfeeds, it behaves like `forebay outfeed top`. Without --address, it does so only for table
-    output with no names given.
     """
     from forebay.cli.async_runner import run_call
-    from forebay.cli.outfeed.top_view import TopOptions
-    from forebay.cli.top.run import show_top
+    from forebay.cli.top.run import TopOptions, show_top
     from forebay.hosting.local_services import read_record
     from forebay.util.private_sockets import private_address
 

@@ -4,6 +4,7 @@ import asyncio
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import AsyncExitStack, nullcontext
+from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -11,13 +12,25 @@ from rich.live import Live
 
 from forebay.cli.errors import START_SERVICES, CliError, UnreachableError
 from forebay.cli.options import Output
-from forebay.cli.outfeed.top_view import TopOptions, watch_peers
 from forebay.cli.output import print_json_line, stdout
 from forebay.cli.status.report import default_addresses, is_refused
 from forebay.cli.top.sampler import Sampler
 from forebay.cli.top.view import as_json, as_tables, select_rows
 
 REMEDY = f"Use --data or --address to find the services. {START_SERVICES}"
+
+
+@dataclass(frozen=True)
+class TopOptions:
+    """Options of `forebay top`, `forebay outfeed top` and `forebay store top`."""
+
+    names: Sequence[str]
+    """Names of the queues, peers or services to show. If it is empty, all of them are shown."""
+    interval: float
+    """Seconds between samples."""
+    output: Output
+    once: bool = False
+    """Whether to measure the rates over a single interval, print them and exit (`--once`)."""
 
 
 async def show_top(
@@ -41,10 +54,6 @@ async def show_top(
             samplers = [sampler for sampler in samplers if sampler.items or not is_refused(sampler.problems[0])]
         if not any(sampler.items for sampler in samplers):
             raise _unreachable(samplers)
-        is_plain_table = options.output is Output.TABLE and not options.names
-        if all(sampler.kind == "Outfeed" for sampler in samplers) and (addresses or is_plain_table):
-            await watch_peers(options, [sampler.address for sampler in samplers], tls)
-            return
         for name in options.names:
             if not select_rows(samplers, [name]):
                 raise CliError(f"no queue, peer or service is named {name!r}", "Omit the name to see them all.")

@@ -5,7 +5,6 @@ from typing import Any, NamedTuple
 
 from rich.console import Group, RenderableType
 
-from forebay.cli.options import DEFAULT_ADDRESS
 from forebay.cli.output import make_table, message_to_dict
 from forebay.cli.top.sampler import Sampler
 from forebay.console.formats import format_number
@@ -94,15 +93,15 @@ def _table(kind: Kind, rows: Sequence[Row]) -> RenderableType:
 def as_json(samplers: Sequence[Sampler], names: Sequence[str], time: str) -> dict[str, Any]:
     """Return the latest statistics and problems of the services as one JSON object, for `forebay top`."""
     rows = select_rows(samplers, names)
-    # Scripts read `peers` as the output of `forebay outfeed top` at its default address.
-    peers = [item.data for item, address, _ in rows if item.ref.kind == "Peerfeed" and address == DEFAULT_ADDRESS]
+    several = sum(sampler.kind == "Outfeed" for sampler in samplers) > 1
+    peers = sorted((row for row in rows if row.item.ref.kind == "Peerfeed"), key=lambda row: row.item.label)
     return {
         "time": time,
         "items": [_json_row(row) for row in rows],
         "problems": [
             {"address": sampler.address, "message": problem} for sampler in samplers for problem in sampler.problems
         ],
-        "peers": [message_to_dict(peer) for peer in sorted(peers, key=lambda peer: peer.name)],
+        "peers": [message_to_dict(row.item.data) | ({"outfeed": row.address} if several else {}) for row in peers],
     }
 
 

@@ -29,7 +29,8 @@ def peer_item(outfeed: Ref, status: pb.PeerStatus) -> Item:
     values = {
         "offered": counters.offered,
         "accepted": counters.accepted,
-        "declined": counters.refused + counters.rejected,
+        "refused": counters.refused,
+        "rejected": counters.rejected,
         "waiting": counters.queued + counters.deferred + counters.in_flight,
         "oldest": oldest,
         "connections": len(status.connections),
@@ -134,7 +135,8 @@ PEER = Kind(
     metrics=(
         Metric("offered", "Offered", "Article rates", "rate"),
         Metric("accepted", "Accepted", "Article rates", "rate"),
-        Metric("declined", "Declined", "Article rates", "rate"),
+        Metric("refused", "Refused", "Article rates", "rate"),
+        Metric("rejected", "Rejected", "Article rates", "rate"),
         Metric("waiting", "Waiting", "Waiting articles"),
         Metric("oldest", "Oldest", unit="seconds"),
         Metric("connections", "Connections"),
