@@ -9,7 +9,8 @@ from forebay.announcer.settings import forwarder_spec
 from forebay.api import read_objects
 from forebay.api.v1alpha1 import Announcer, Forwarder, Spill
 from forebay.runtime.base_service import BaseSelection
-from forebay.spill.resource import ManagedUrl, is_used, spill_url
+from forebay.runtime.host_environment import ManagedUrl
+from forebay.spill.resource import is_used, spill_url
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
@@ -17,16 +18,6 @@ if TYPE_CHECKING:
     from forebay.runtime.base_service import NamespacedName
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
-
-
-@dataclass(frozen=True)
-class AnnouncerEnvironment:
-    """Settings that come from the hosting process, not from the configuration."""
-
-    managed_url: ManagedUrl | None
-    """Function that returns the Redis URL of a managed Spill. None if this process cannot run a Redis server."""
-    address: str = "127.0.0.1"
-    """Listen address to use if the Announcer specifies none."""
 
 
 @dataclass

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from aiohttp import web
 
-from forebay.announcer.configuration import AnnouncerEnvironment, Selection, select
+from forebay.announcer.configuration import Selection, select
 from forebay.announcer.frontends.stats_page import PATH
 from forebay.announcer.persistence.job_store import describe_owner
 from forebay.announcer.service_metrics import service_metrics
@@ -17,6 +17,7 @@ from forebay.api.v1alpha1 import Announcer
 from forebay.pb.announcer.v1.announcer_pb2_grpc import add_AnnouncerServiceServicer_to_server
 from forebay.runtime.base_service import NOT_CONFIGURED
 from forebay.runtime.errors import FieldViolation
+from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
@@ -46,7 +47,7 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
     watched = (f"{SERVICE}/ListForwarders", f"{SERVICE}/GetQueue")
 
     def __init__(
-        self, identity: NamespacedName, directory: Path, environment: AnnouncerEnvironment, clock: Clock | None = None
+        self, identity: NamespacedName, directory: Path, environment: HostEnvironment, clock: Clock | None = None
     ) -> None:
         super().__init__(identity, directory, clock)
         self._environment = environment
@@ -94,7 +95,7 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
         persist_jobs = partial(tracker.persist_jobs, tasks=self._tasks)
         if problem := self._spill.apply(selection.url, selection.durability, resource.metadata.uid, persist_jobs):
             violations["Spill", spec.spill_ref.name if spec.spill_ref else ""] = [FieldViolation("spec", problem)]
-        for protocol, problem in (await tracker.listen(self._environment.address)).items():
+        for protocol, problem in (await tracker.listen(self._environment.listen_address)).items():
             found = violations.setdefault(("Announcer", self._identity[1]), [])
             found.append(FieldViolation(f"spec.listeners.{protocol}", problem))
         self._applied = resource

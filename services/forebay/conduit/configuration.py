@@ -11,10 +11,11 @@ from forebay.api.v1alpha1 import ConduitNode, Spill
 from forebay.conduit.devices import device_keys, missing_key_files
 from forebay.conduit.specs import derive_peer_id, multicast_warnings, node_settings, transport_settings
 from forebay.runtime.base_service import BaseSelection
-from forebay.spill.resource import ManagedUrl, is_used, spill_url
+from forebay.runtime.host_environment import HostEnvironment
+from forebay.spill.resource import is_used, spill_url
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable
 
     from forebay.api.v1alpha1 import Durability
     from forebay.protocols.conduit.settings import NodeSettings
@@ -30,23 +31,14 @@ def no_other_pods(_: ConduitNode) -> list[str]:
     return []
 
 
-@dataclass(frozen=True)
-class ConduitEnvironment:
-    """Settings that come from the hosting process rather than from the configuration."""
+@dataclass(frozen=True, kw_only=True)
+class ConduitEnvironment(HostEnvironment):
+    """A ConduitNode's settings that come from the hosting process."""
 
-    managed_url: ManagedUrl | None = None
-    """A function that returns the URL of a Redis server that Forebay itself runs (a managed Spill).
-
-    It is None if the hosting process does not run such servers.
-    """
-    address: str = "127.0.0.1"
-    """Address to listen on for peers if the ConduitNode specifies none."""
     ordinal: int = 0
     """Index of this pod among the pods of its ConduitNode."""
     others: Callable[[ConduitNode], list[str]] = no_other_pods
     """A function that returns the endpoints of a ConduitNode's other pods, as `udp/host:port`."""
-    aliases: Mapping[str, str] = field(default_factory=dict)
-    """Addresses of the services in this process, by Kubernetes Service name."""
 
 
 @dataclass(frozen=True)
@@ -99,7 +91,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Cond
 
     selection.read(read_objects(document.manifests), ConduitNode, identity, accept)
     if node := selection.resource:
-        warnings = multicast_warnings(node.spec, environment.address)
+        warnings = multicast_warnings(node.spec, environment.listen_address)
         warnings += map(str, device_keys(node, document).warnings)
         selection.results = [
             result._replace(warnings=(*result.warnings, *warnings)) if result.identity == node.identity else result
@@ -111,7 +103,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Cond
 def build_config(node: ConduitNode, document: ConfigDocument, environment: ConduitEnvironment) -> NodeConfig:
     """Derive a node's settings. Raises `FieldError`."""
     spec = node.spec
-    transport = transport_settings(spec, environment.address, environment.others(node))
+    transport = transport_settings(spec, environment.listen_address, environment.others(node))
     peers = (peer._replace(host=environment.aliases.get(peer.host, peer.host)) for peer in transport.peers)
     transport = replace(transport, peers=tuple(peers))
     keys = _keys(node, document)

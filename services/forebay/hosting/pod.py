@@ -13,7 +13,7 @@ from pathlib import Path
 import structlog
 
 from forebay.api import ParsedManifest, read_objects
-from forebay.api.v1alpha1 import ConduitNode, Router, Shovel, Store
+from forebay.api.v1alpha1 import ConduitNode, Outfeed, Router, Shovel, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.hosting.addresses import cluster_address
 from forebay.hosting.data_directories import adopt_volume, warn_of_unused
@@ -22,7 +22,6 @@ from forebay.hosting.replicas import conduit_pod, router_pod_environment, store_
 from forebay.hosting.service_kind import ServiceKind, service_kind
 from forebay.hosting.shutdown_limit import limit_shutdown
 from forebay.msgstore import RealDisk, replace
-from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime import (
     ConfigDocument,
     Host,
@@ -35,6 +34,7 @@ from forebay.runtime import (
 from forebay.runtime.base_service import BaseService
 from forebay.runtime.config.document import decode
 from forebay.runtime.config.parts import INDEX, MOUNT_SUFFIX, assemble, read_parts
+from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.service import ResourceService
 from forebay.util.command_errors import ConfigurationError, InputError
@@ -106,10 +106,10 @@ async def run(hosting: HostOptions, resource: ServiceResource, directory: Path, 
     `document` is the configuration that is mounted at `directory`. If it is older than the last applied one, the
     service waits for a newer configuration.
     """
-    data, environment = hosting.directory(resource), OutfeedEnvironment(None, service_host, EVERYWHERE)
+    data = hosting.directory(resource)
     await adopt_volume(data)
     warn_of_unused([data])
-    service = make_pod(resource, service_host(resource), data, environment, hosting.tls)
+    service = make_pod(resource, service_host(resource), data, hosting.tls)
     host = PodHost(service, hosting.settings(resource), data, document)
     if host.stale:
         last = host.min_revision
@@ -120,14 +120,17 @@ async def run(hosting: HostOptions, resource: ServiceResource, directory: Path, 
     await serve([host], on_stop=limit_shutdown)
 
 
-def make_pod(
-    resource: ServiceResource, service: str, directory: Path, environment: OutfeedEnvironment, tls: Path | None
-) -> ResourceService:
+def make_pod(resource: ServiceResource, service: str, directory: Path, tls: Path | None) -> ResourceService:
     """Create the Forebay service that runs in this pod.
 
     `service` is the DNS name of its Kubernetes Service. Raises `SettingsError`.
     """
     identity = resource.metadata.namespace, resource.metadata.name
+    environment = HostEnvironment(listen_address=EVERYWHERE, tls=tls)
+    if isinstance(resource, Outfeed):
+        from forebay.outfeed import OutfeedEnvironment, OutfeedService
+
+        return OutfeedService(identity, directory, OutfeedEnvironment(**vars(environment), target_host=service_host))
     if isinstance(resource, Store) and resource.spec.mirrors:
         from forebay.store.service import StoreService
 
@@ -135,17 +138,16 @@ def make_pod(
     if isinstance(resource, Router):
         from forebay.router.service import RouterService
 
-        service_environment = router_pod_environment(service, environment.nntp_address, environment.managed_url, tls)
-        return RouterService(identity, directory, service_environment)
+        return RouterService(identity, directory, router_pod_environment(service, environment))
     if isinstance(resource, ConduitNode):
-        return conduit_pod(identity, directory, service, environment.nntp_address, environment.managed_url)
+        return conduit_pod(identity, directory, service, environment)
     if isinstance(resource, Shovel):
         from forebay.shovel.configuration import ShovelEnvironment
         from forebay.shovel.service import ShovelService
 
         client_tls = tls.with_name(CLIENT_TLS) if tls else None
-        return ShovelService(identity, directory, ShovelEnvironment(cluster_address, client_tls))
-    return service_kind(resource).make(identity, directory, environment, tls)
+        return ShovelService(identity, directory, ShovelEnvironment(address=cluster_address, tls=client_tls))
+    return service_kind(resource).make(identity, directory, environment)
 
 
 async def watch_mounted_config(host: Host, directory: Path, min_revision: int) -> None:

@@ -10,6 +10,7 @@ from forebay.client.channels import FastReconnectSettings
 from forebay.runtime import ClientChannel, SystemClock, in_cluster
 from forebay.runtime.errors import SettingsError
 from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
+from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.security.certificates import ServerAsClient
 
 if TYPE_CHECKING:  # The functions import their own service, since a pod runs only one.
@@ -18,7 +19,6 @@ if TYPE_CHECKING:  # The functions import their own service, since a pod runs on
     from forebay.api.v1alpha1 import ConduitNode, Router, Store
     from forebay.conduit.service import ConduitNodeService
     from forebay.router.configuration import RouterEnvironment
-    from forebay.spill.resource import ManagedUrl
     from forebay.store.replication.cluster import Cluster
 
 POD = "FOREBAY_POD"
@@ -98,21 +98,23 @@ class StorePods:
         return ClientChannel(f"dns:///{endpoint}", ServerAsClient(self._tls) if self._tls else None, settings)
 
 
-def router_pod_environment(
-    service: str, address: str, managed_url: ManagedUrl | None, tls: Path | None
-) -> RouterEnvironment:
+def router_pod_environment(service: str, host: HostEnvironment) -> RouterEnvironment:
     """Return the Router settings that come from this pod, rather than from the Router resource.
 
     The pod's host name becomes the router's name.
 
-    `service` is the DNS name of the Router's Service, which the pods' certificates contain. `address` is the default
-    UDP listen address.
+    `service` is the DNS name of the Router's Service, which the pods' certificates contain.
     """
     from forebay.router.configuration import RouterEnvironment
 
     stateful_set, namespace = service.split(".")[:2]
     pods = RouterPods(stateful_set, namespace)
-    return RouterEnvironment(managed_url, address, socket.gethostname(), pods.addresses, tls, service if tls else "")
+    return RouterEnvironment(
+        **vars(host),
+        name=socket.gethostname(),
+        replica_addresses=pods.addresses,
+        server_name=service if host.tls else "",
+    )
 
 
 class RouterPods:
@@ -130,12 +132,10 @@ class RouterPods:
         return [f"{name}.{endpoint}" for name in names if name != own_name]
 
 
-def conduit_pod(
-    identity: tuple[str, str], directory: Path, service: str, address: str, managed_url: ManagedUrl | None
-) -> ConduitNodeService:
+def conduit_pod(identity: tuple[str, str], directory: Path, service: str, host: HostEnvironment) -> ConduitNodeService:
     """Create the service of this ConduitNode pod. Raises `SettingsError`.
 
-    `service` is the DNS name of its Service, and `address` is the default listen address.
+    `service` is the DNS name of its Service.
     """
     from forebay.conduit.configuration import ConduitEnvironment
     from forebay.conduit.service import ConduitNodeService
@@ -143,9 +143,7 @@ def conduit_pod(
     stateful_set, namespace = service.split(".")[:2]
     pods = ConduitPods(stateful_set, namespace, pod_ordinal(stateful_set))
     return ConduitNodeService(
-        identity,
-        directory,
-        ConduitEnvironment(managed_url, address, pods.ordinal, pods.addresses),
+        identity, directory, ConduitEnvironment(**vars(host), ordinal=pods.ordinal, others=pods.addresses)
     )
 
 

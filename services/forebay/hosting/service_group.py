@@ -14,7 +14,7 @@ import structlog
 from forebay.api import ApiError, Manifests, read_files, with_uids
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1 import Spill, Store
-from forebay.hosting.addresses import grpc_address, names_by_address, nntp_host, service_aliases
+from forebay.hosting.addresses import grpc_address, names_by_address, service_aliases
 from forebay.hosting.data_directories import warn_of_unused
 from forebay.hosting.default_broker import DefaultBroker
 from forebay.hosting.defaults import Risk, summarize, unchosen_defaults
@@ -26,11 +26,11 @@ from forebay.hosting.managed_spills import EmbeddedValkeys, spill_of
 from forebay.hosting.revocations import read_stated
 from forebay.hosting.service_kind import service_kind, service_resources
 from forebay.hosting.shutdown_limit import limit_shutdown
-from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, ResourceResult, Service, serve
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.config.narrowing import narrowed
 from forebay.runtime.errors import FailedPreconditionError
+from forebay.runtime.host_environment import HostEnvironment
 from forebay.util import private_sockets
 from forebay.util.command_errors import InputError
 
@@ -252,8 +252,8 @@ class ServiceGroup:
         aliases = {} if hosting.tls else service_aliases(self.resources.values(), resource.metadata.namespace)
         for trusting in filter(hosting.trusted_socket, self.resources.values()):
             aliases[grpc_address(trusting)] = hosting.local_address(trusting)
-        environment = OutfeedEnvironment(self.managed_url, nntp_host, aliases=aliases)
-        service = service_kind(resource).make(identity, hosting.directory(resource), environment, hosting.tls)
+        environment = HostEnvironment(managed_url=self.managed_url, aliases=aliases, tls=hosting.tls)
+        service = service_kind(resource).make(identity, hosting.directory(resource), environment)
         return DelayedHost(service, hosting.settings(resource), document)
 
     def managed_url(self, spill: Spill) -> str:

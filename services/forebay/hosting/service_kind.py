@@ -10,9 +10,9 @@ from pathlib import Path
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Shovel, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
-from forebay.hosting.addresses import grpc_address
-from forebay.outfeed import OutfeedEnvironment
+from forebay.hosting.addresses import grpc_address, nntp_host
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
+from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.service import ResourceService
 
 
@@ -23,10 +23,10 @@ class ServiceKind:
     title: str
     """Resource kind, such as `Outfeed`."""
     model: type[ServiceResource]
-    make: Callable[[tuple[str, str], Path, OutfeedEnvironment, Path | None], ResourceService]
+    make: Callable[[tuple[str, str], Path, HostEnvironment], ResourceService]
     """The factory function for a service of this kind.
 
-    Its arguments are the service's namespace and name, its data directory, its environment, and its TLS directory.
+    Its arguments are the service's namespace and name, its data directory, and its environment.
     """
     message_limit: int
     """Maximum size of a gRPC message, in bytes."""
@@ -39,62 +39,44 @@ class ServiceKind:
         return self.title.lower()
 
 
-def make_outfeed(
-    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, _: Path | None
-) -> ResourceService:
-    """Create an Outfeed service."""
-    from forebay.outfeed import OutfeedService
+def make_outfeed(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
+    """Create an Outfeed service whose targets run on this host."""
+    from forebay.outfeed import OutfeedEnvironment, OutfeedService
 
-    return OutfeedService(identity, directory, environment)
+    return OutfeedService(identity, directory, OutfeedEnvironment(**vars(environment), target_host=nntp_host))
 
 
-def make_store(identity: tuple[str, str], directory: Path, _: OutfeedEnvironment, __: Path | None) -> ResourceService:
+def make_store(identity: tuple[str, str], directory: Path, _: HostEnvironment) -> ResourceService:
     """Create an unreplicated Store service."""
     from forebay.store.service import StoreService
 
     return StoreService(identity, directory)
 
 
-def make_router(
-    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, tls: Path | None
-) -> ResourceService:
-    """Create a Router service. Its UDP listener has the same default address as an Outfeed's NNTP listener."""
+def make_router(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
+    """Create a Router service without replicas."""
     from forebay.router.configuration import RouterEnvironment
     from forebay.router.service import RouterService
 
-    service_environment = RouterEnvironment(
-        environment.managed_url, environment.nntp_address, tls=tls, aliases=environment.aliases
-    )
-    return RouterService(identity, directory, service_environment)
+    return RouterService(identity, directory, RouterEnvironment(**vars(environment)))
 
 
-def make_announcer(
-    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, _: Path | None
-) -> ResourceService:
-    """Create an Announcer service. Its listeners have the same default address as an Outfeed's NNTP listener."""
-    from forebay.announcer.configuration import AnnouncerEnvironment
+def make_announcer(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
+    """Create an Announcer service."""
     from forebay.announcer.service import AnnouncerService
 
-    service_environment = AnnouncerEnvironment(environment.managed_url, environment.nntp_address)
-    return AnnouncerService(identity, directory, service_environment)
+    return AnnouncerService(identity, directory, environment)
 
 
-def make_conduitnode(
-    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, _: Path | None
-) -> ResourceService:
-    """Create a ConduitNode service. Its listeners have the same default address as an Outfeed's NNTP listener."""
+def make_conduitnode(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
+    """Create a ConduitNode service without replicas."""
     from forebay.conduit.configuration import ConduitEnvironment
     from forebay.conduit.service import ConduitNodeService
 
-    service_environment = ConduitEnvironment(
-        environment.managed_url, environment.nntp_address, aliases=environment.aliases
-    )
-    return ConduitNodeService(identity, directory, service_environment)
+    return ConduitNodeService(identity, directory, ConduitEnvironment(**vars(environment)))
 
 
-def make_shovel(
-    identity: tuple[str, str], directory: Path, environment: OutfeedEnvironment, tls: Path | None
-) -> ResourceService:
+def make_shovel(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
     """Create a Shovel service whose endpoints run on this host."""
     from forebay.shovel.configuration import ShovelEnvironment
     from forebay.shovel.service import ShovelService
@@ -103,7 +85,7 @@ def make_shovel(
         address = grpc_address(service)
         return environment.aliases.get(address, address)
 
-    return ShovelService(identity, directory, ShovelEnvironment(address_of, tls))
+    return ShovelService(identity, directory, ShovelEnvironment(**vars(environment), address=address_of))
 
 
 OUTFEED = ServiceKind("Outfeed", Outfeed, make_outfeed, MESSAGE_LIMIT)

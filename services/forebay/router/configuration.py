@@ -10,11 +10,11 @@ from forebay.api.v1alpha1 import Router, RouterLink, Spill
 from forebay.router.specs import link_settings
 from forebay.runtime.base_service import BaseSelection
 from forebay.runtime.errors import FieldError
-from forebay.spill.resource import ManagedUrl, is_used, spill_url
+from forebay.runtime.host_environment import HostEnvironment
+from forebay.spill.resource import is_used, spill_url
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from pathlib import Path
+    from collections.abc import Callable
 
     from forebay.api.v1alpha1 import Durability
     from forebay.router.links.settings import LinkSettings
@@ -27,27 +27,16 @@ def _no_replicas(_: Router) -> list[str]:
     return []
 
 
-@dataclass(frozen=True)
-class RouterEnvironment:
-    """A router's settings that come from the process it runs in, rather than from its configuration document."""
+@dataclass(frozen=True, kw_only=True)
+class RouterEnvironment(HostEnvironment):
+    """A Router's settings that come from the hosting process."""
 
-    managed_url: ManagedUrl | None = None
-    """A callback that returns the Redis URL for a Spill resource whose server Forebay runs itself (managed).
-
-    It is None if this process cannot run such a server.
-    """
-    address: str = "127.0.0.1"
-    """UDP listen address to use if the Router specifies none."""
     name: str = ""
     """Name of this replica; defaults to the name of the Router."""
     replica_addresses: Callable[[Router], list[str]] = _no_replicas
     """Returns `host:port` of the Router's replicas, possibly including this one."""
-    tls: Path | None = None
-    """Directory with the certificate to present to other routers; None for plain text."""
     server_name: str = ""
     """Name expected in the certificates of the other replicas; defaults to their host names."""
-    aliases: Mapping[str, str] = field(default_factory=dict)
-    """Maps the name of a Kubernetes Service to the local address of that service, if it runs in this process."""
 
 
 @dataclass

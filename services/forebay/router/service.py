@@ -146,7 +146,7 @@ class RouterService(SpillingService[Router, Selection]):
         key = selection.key or (self._links.key if spec.listeners.udp else b"")
         listen = ""
         if spec.listeners.udp and key:
-            listen = str(Address(spec.listeners.udp.address or environment.address, spec.listeners.udp.port))
+            listen = str(Address(spec.listeners.udp.address or environment.listen_address, spec.listeners.udp.port))
         return LinksSettings(
             peers=tuple(
                 dict.fromkeys(

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from forebay.api import ParsedManifest, read_objects
 from forebay.api.v1alpha1 import Resource, Router, Service, Shovel
@@ -23,18 +22,17 @@ from forebay.protocols.router.errors import BadNameError
 from forebay.runtime.base_service import BaseSelection, NamespacedName
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError
+from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.security.secret import Secret
 from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 
-@dataclass(frozen=True)
-class ShovelEnvironment:
-    """Settings that a shovel gets from the process that runs it: how to find services, and its TLS certificate."""
+@dataclass(frozen=True, kw_only=True)
+class ShovelEnvironment(HostEnvironment):
+    """A Shovel's settings that come from the hosting process."""
 
     address: Callable[[Service, int | None], str]
     """Returns the gRPC address of a service, or of one of its replicas."""
-    tls: Path | None = None
-    """Directory with the certificate to present to the endpoints; None for plain text."""
 
 
 @dataclass(frozen=True)

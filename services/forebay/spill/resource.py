@@ -8,13 +8,13 @@ from forebay.api.v1alpha1 import Announcer, ConduitNode, Durability, Outfeed, Ro
 from forebay.api.v1alpha1.spill import Persistence, SpillSpec
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError
+from forebay.runtime.host_environment import ManagedUrl
 from forebay.runtime.leases.holder import holder
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.redis.address import Address, encode_options, parse_url, with_options
 from forebay.spill.redis.connection import check_ca_bundle, check_key_pair
 from forebay.spill.settings import SpillSettings
 
-ManagedUrl = Callable[[Spill], str]
 """A function that returns the URL of the Redis server that Forebay runs for a managed Spill resource."""
 ReadSecret = Callable[[SecretReference, str], str]
 """A function that returns the value of a referenced Secret key.

@@ -6,7 +6,6 @@ from datetime import UTC, datetime
 
 import pytest
 
-from forebay.announcer.configuration import AnnouncerEnvironment
 from forebay.announcer.service import AnnouncerService
 from forebay.conduit.configuration import ConduitEnvironment
 from forebay.conduit.service import ConduitNodeService
@@ -18,6 +17,7 @@ from forebay.router.configuration import RouterEnvironment
 from forebay.router.service import RouterService
 from forebay.runtime import ConfigDocument, GrpcSettings, Host, HostSettings
 from forebay.runtime.config.parts import encode_part
+from forebay.runtime.host_environment import HostEnvironment
 from forebay.store.service import StoreService
 from forebay_operator.certificates import Authority
 from forebay_operator.pods import PodClients, pod_client
@@ -44,7 +44,7 @@ pytestmark = pytest.mark.slow
 
 SERVICE = "news/main-outfeed"
 NAME = server_name("main-outfeed", "news")
-ENVIRONMENT = OutfeedEnvironment(lambda _: "", lambda _: "127.0.0.1")
+ENVIRONMENT = OutfeedEnvironment(managed_url=lambda _: "", target_host=lambda _: "127.0.0.1")
 
 
 @pytest.fixture
@@ -202,7 +202,7 @@ async def test_operator_reads_store_queues_regardless_of_access_rules(tls, clien
 async def test_operator_reads_announcer_forwarders_and_queue_regardless_of_access_rules(tls, clients, tmp_path):
     rules = [{"principal": "panel.news.client.forebay", "methods": ["Scrape"]}]
     silent = {"http": {"enabled": False}, "udp": {"enabled": False}}
-    service = AnnouncerService(("news", "main"), tmp_path / "data", AnnouncerEnvironment(lambda _: ""))
+    service = AnnouncerService(("news", "main"), tmp_path / "data", HostEnvironment(managed_url=lambda _: ""))
     async with serving(service, tls) as host:
         client = clients.client(SERVICE, pod(), host.grpc_port, NAME)
         spec = announcer(access=rules, listeners=silent)

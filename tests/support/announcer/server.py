@@ -5,9 +5,9 @@ from pathlib import Path
 from typing import Any
 
 from forebay.announcer import tracker
-from forebay.announcer.configuration import AnnouncerEnvironment
 from forebay.announcer.service import AnnouncerService
 from forebay.client import AnnouncerClient
+from forebay.runtime.host_environment import HostEnvironment
 from support.common.harness import NAMESPACE, Factory, ServiceHarness
 from support.common.ports import free_port
 
@@ -49,4 +49,4 @@ class AnnouncerServer(ServiceHarness):
 def create_announcer(data: Path) -> AnnouncerService:
     """Runs in the service's own process."""
     tracker.SYNC_TIMEOUT = 20.0  # tests rely on GetQueue to wait for a slow Redis
-    return AnnouncerService((NAMESPACE, NAME), data, AnnouncerEnvironment(lambda _: ""))
+    return AnnouncerService((NAMESPACE, NAME), data, HostEnvironment(managed_url=lambda _: ""))

@@ -60,4 +60,4 @@ def _required(end: ServiceHarness) -> Spec:
 
 
 def _create(name: str, data: Path) -> ShovelService:
-    return ShovelService((NAMESPACE, name), data, ShovelEnvironment(lambda service, _: grpc_address(service)))
+    return ShovelService((NAMESPACE, name), data, ShovelEnvironment(address=lambda service, _: grpc_address(service)))

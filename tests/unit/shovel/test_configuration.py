@@ -20,7 +20,7 @@ def to_router(**fields):
 def selected(**spec):
     document = ConfigDocument(1, (store(), conduitnode(), router(), shovel(**spec)))
     namespace = read_objects(document.manifests)[0].namespace
-    return select(document, (namespace, "main"), ShovelEnvironment(cluster_address)), namespace
+    return select(document, (namespace, "main"), ShovelEnvironment(address=cluster_address)), namespace
 
 
 def test_a_subscription_is_read_at_one_pod_and_a_store_at_its_service():

@@ -10,15 +10,13 @@ from forebay.api.v1alpha1 import ConduitNode
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
-from forebay.conduit.configuration import ConduitEnvironment
 from forebay.conduit.specs import multicast_warnings
-from forebay.hosting.addresses import nntp_host
 from forebay.hosting.admission_warnings import admission_warnings
 from forebay.hosting.defaults import cluster_risks
 from forebay.hosting.documents import build_document
 from forebay.hosting.service_kind import service_kind, service_resources
-from forebay.outfeed import OutfeedEnvironment
 from forebay.runtime.config.changes import Identity
+from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.network.listeners import loopback_listeners
 from forebay.spill.resource import placeholder_url
 from forebay.util.plurals import Count
@@ -46,7 +44,7 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         f"{node.kind}/{node.metadata.name}: {warning}"
         for node in manifests.of(ConduitNode)
         if not node.spec.host_network  # Such a manifest is for a cluster, where a node listens on all addresses.
-        for warning in multicast_warnings(node.spec, ConduitEnvironment.address)
+        for warning in multicast_warnings(node.spec, HostEnvironment.listen_address)
     ]
     warnings += map(str, (*cluster_risks(manifests), *admission_warnings(manifests)))
     if output is Output.JSON:
@@ -62,10 +60,10 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
 async def service_violations(manifests: Manifests) -> dict[Identity, list[Violation]]:
     """Return the violations that the services find in schema-valid manifests. No service is started."""
     document = build_document(manifests, 1)
-    environment = OutfeedEnvironment(placeholder_url, nntp_host)
+    environment = HostEnvironment(managed_url=placeholder_url)
     found: dict[Identity, dict[Violation, None]] = {}
     for resource in service_resources(manifests):
-        service = service_kind(resource).make(resource.identity[1:], Path(), environment, None)
+        service = service_kind(resource).make(resource.identity[1:], Path(), environment)
         for result in (await service.plan(document)).results:
             for field, description in result.violations:
                 path = tuple(int(part) if part.isdecimal() else part for part in re.findall(r"[^.\[\]]+", field))

@@ -44,7 +44,9 @@ def selection(nntp, authority=CA, **changes):
     values = {"password": "two words\n", "tls.crt": certificate.decode(), "tls.key": key.decode()} | changes
     secrets = {f"{NAMESPACE}/nntp": {name: Secret(value) for name, value in values.items()}}
     document = ConfigDocument(1, (spill(), outfeed(listeners={"nntp": nntp})), secrets)
-    return Selector((NAMESPACE, "main"), OutfeedEnvironment(lambda _: "redis://unused", str)).select(document)
+    return Selector(
+        (NAMESPACE, "main"), OutfeedEnvironment(managed_url=lambda _: "redis://unused", target_host=str)
+    ).select(document)
 
 
 def reconfigure(listener, nntp, **options):

@@ -20,7 +20,7 @@ def keys(harness, name="press"):
 
 
 def feeding(harness, name):
-    environment = OutfeedEnvironment(None, lambda target: target.metadata.name)
+    environment = OutfeedEnvironment(target_host=lambda target: target.metadata.name)
     return Selector(("news", name), environment).select(harness.service(name).document)
 
 

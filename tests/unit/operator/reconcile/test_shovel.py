@@ -34,7 +34,7 @@ async def deployed(harness):
 def addresses(harness):
     """The addresses that a real shovel finds in the configuration that its pod was sent."""
     selection = select(
-        harness.service("mover", "shovel").document, ("news", "mover"), ShovelEnvironment(cluster_address)
+        harness.service("mover", "shovel").document, ("news", "mover"), ShovelEnvironment(address=cluster_address)
     )
     return [each.address for each in selection.endpoints.values()]
 
@@ -111,7 +111,7 @@ async def test_an_unusable_endpoint_blocks_neither_certificate_renewal_nor_a_pau
     deployed.apply(shovel(pause=True))
     await deployed.settle()
     document = deployed.service("mover", "shovel").document
-    assert select(document, ("news", "mover"), ShovelEnvironment(cluster_address)).resource.spec.pause
+    assert select(document, ("news", "mover"), ShovelEnvironment(address=cluster_address)).resource.spec.pause
 
 
 async def test_a_shovel_can_be_paused_while_the_secret_of_a_remote_store_is_missing(harness):
@@ -119,7 +119,7 @@ async def test_a_shovel_can_be_paused_while_the_secret_of_a_remote_store_is_miss
     harness.apply(conduitnode(), shovel(destination={"store": {"remote": remote}}, pause=True))
     await harness.settle()
     document = harness.service("mover", "shovel").document
-    assert select(document, ("news", "mover"), ShovelEnvironment(cluster_address)).resource.spec.pause
+    assert select(document, ("news", "mover"), ShovelEnvironment(address=cluster_address)).resource.spec.pause
 
 
 async def test_shovel_reports_a_source_replica_that_does_not_exist(deployed):
