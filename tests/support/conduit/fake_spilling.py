@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
+from forebay.spill import Spool
 from forebay.spill.errors import SpillFullError, SpillUnavailableError
 
 
@@ -17,6 +18,9 @@ class FakeSpool:
 
     Only the resend stream is read. The backlog is promoted when that stream is empty.
     """
+
+    append_backlog = Spool.append_backlog
+    read_backlog = Spool.read_backlog
 
     def __init__(self):
         self.resend, self.backlog = [], []

@@ -23,6 +23,7 @@ from forebay.spill import (
     SpillFullError,
     SpillMetrics,
     SpillUnavailableError,
+    Spool,
     SpoolSettings,
     SpoolState,
     StateEvent,
@@ -194,6 +195,9 @@ class MemoryRedis:
 
 class MemorySpool:
     """A fake `forebay.spill.Spool`."""
+
+    append_backlog = Spool.append_backlog
+    read_backlog = Spool.read_backlog
 
     def __init__(self, owner: str, redis: MemoryRedis, settings: SpoolSettings) -> None:
         self.owner = owner

@@ -26,7 +26,7 @@ from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.backpressure import Backpressure
 from forebay.announcer.persistence.digest import NO_DIGEST, spec_digest
 from forebay.announcer.persistence.job_codec import ClockReading, decode, encode
-from forebay.spill import Kind, SpillFullError
+from forebay.spill import SpillFullError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -232,9 +232,7 @@ class OverflowStream:
     async def _fetch(self) -> None:
         """Read the next jobs from the Redis stream into the read buffer, at most as many as fit in the queue."""
         count = min(BATCH, self._dispatcher.jobs.queue.free_slots)
-        entries = await self._spool.read(count)
-        if not entries and (await self._spool.promote(0)).done:
-            entries = await self._spool.read(count)
+        entries = await self._spool.read_backlog(count)
         self._count()
         times = ClockReading(self._clock.monotonic(), self._clock.wall())
         for entry in entries:
@@ -254,12 +252,7 @@ class OverflowStream:
         """Append one batch of jobs from the write buffer to the Redis stream."""
         batch = list(islice(self._unwritten, BATCH))
         times = ClockReading(self._clock.monotonic(), self._clock.wall())
-        try:
-            await self._spool.append(Kind.BACKLOG, [self._encode(job, times) for job in batch])
-        except SpillFullError as error:
-            self._mark_stored(error.appended)
-            raise
-        self._mark_stored(len(batch))
+        await self._spool.append_backlog([self._encode(job, times) for job in batch], self._mark_stored)
 
     def _encode(self, job: Job, times: ClockReading) -> bytes:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)

@@ -23,7 +23,6 @@ from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.errors import UnknownPublisherError
 from forebay.protocols.conduit.subscribers import may_overflow
 from forebay.protocols.conduit.transport.notifier import Notifier
-from forebay.spill import Kind
 from forebay.spill.errors import SpillFullError
 
 if TYPE_CHECKING:
@@ -488,9 +487,7 @@ class PublisherSpillQueue:
         Redis stores the queue in segments. Reading moves on to the next segment only after all earlier samples have
         been acknowledged.
         """
-        entries = await self._spool.read(BATCH)
-        if not entries and (await self._spool.promote(0)).done:
-            entries = await self._spool.read(BATCH)
+        entries = await self._spool.read_backlog(BATCH)
         self._count()
         # After a Redis restart, entries in flight are read again.
         self._read += [(entry.id, entry.data) for entry in entries if entry.id not in self._sent_ids]
@@ -508,12 +505,7 @@ class PublisherSpillQueue:
                 break
             nbytes += len(sample)
             batch.append(sample)
-        try:
-            await self._spool.append(Kind.BACKLOG, batch)
-        except SpillFullError as error:
-            self._written(error.appended)
-            raise
-        self._written(len(batch))
+        await self._spool.append_backlog(batch, self._written)
 
     def _written(self, number: int) -> None:
         self._pop(number)

@@ -19,7 +19,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.backlog import Backlog, Fate
 from forebay.router.overflow.batches import next_batch, read_batch
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
-from forebay.spill import Kind, Spool
+from forebay.spill import Spool
 from forebay.spill.errors import SpillError, SpillFullError
 from forebay.spill.pump import RETRY_DELAY
 
@@ -166,21 +166,16 @@ class BacklogWorker:
             await self._spool.verify()
 
     async def _write(self) -> None:
-        backlog = self._backlog
-        batch = next_batch(backlog.unwritten)
-        written = 0
-        backlog.is_writing = True
+        self._backlog.is_writing = True
         try:
-            await self._spool.append(Kind.BACKLOG, batch)
-            written = len(batch)
-        except SpillFullError as error:
-            written = error.appended
-            raise
+            await self._spool.append_backlog(next_batch(self._backlog.unwritten), self._written)
         finally:
-            backlog.is_writing = False
-            for _ in range(written):
-                backlog.pop_unwritten()
+            self._backlog.is_writing = False
             self._count()
+
+    def _written(self, number: int) -> None:
+        for _ in range(number):
+            self._backlog.pop_unwritten()
 
     def _count(self) -> None:
         self._backlog.stored = max(0, self._spool.unread)

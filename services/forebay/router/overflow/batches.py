@@ -30,7 +30,4 @@ async def read_batch(spool: Spool, nbytes: int) -> list[Entry]:
     waiting = state.backlog.entries + state.resend.entries
     mean = max(1, (state.backlog.bytes + state.resend.bytes) // max(1, waiting))
     count = max(1, min(BATCH_PARCELS, nbytes // mean))
-    entries = await spool.read(count)
-    if not entries and (await spool.promote(0)).done:
-        entries = await spool.read(count)
-    return entries
+    return await spool.read_backlog(count)

@@ -23,8 +23,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import MULTICAST
 from forebay.router.outlet import Outlet
 from forebay.router.overflow.batches import next_batch, read_batch
-from forebay.spill import Kind, Spool
-from forebay.spill.errors import SpillFullError
+from forebay.spill import Spool
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -271,12 +270,7 @@ class OverflowQueue:
     async def _store(self) -> None:
         """Write the oldest messages of the in-memory write buffer to Redis, as many as fit into one write."""
         batch = next_batch(self._unwritten)
-        try:
-            await self._spool.append(Kind.BACKLOG, batch)
-        except SpillFullError as error:
-            self._written(error.appended)
-            raise
-        self._written(len(batch))
+        await self._spool.append_backlog(batch, self._written)
 
     def _written(self, number: int) -> None:
         # The outlet may have been closed during the write, which empties the buffer.

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 from forebay.router.outlet import Outlet
 from forebay.router.overflow.overflow_queue import OverflowQueue
 from forebay.router.settings import OutletLimits
+from forebay.spill import Spool
 from unit.router.switches import parcel
 
 FULL = OutletLimits(high=1, low=1, limit=1, response=100)
@@ -15,6 +16,8 @@ class SlowSpool:
     """A fake spool that runs a callback during each append."""
 
     state = SimpleNamespace(backlog=NOTHING, resend=NOTHING)
+
+    append_backlog = Spool.append_backlog
 
     def __init__(self):
         self.unread = 0
