@@ -1,1 +1,4 @@
-"""Logic shared by the router and its client library: addresses, messages, sequencing and flow control. No I/O."""
+"""Logic shared by the Router and its clients: addresses, messages, sequencing and flow control.
+
+Only `endpoint` does I/O: it has tasks, a thread pool and the framing of sockets.
+"""

@@ -1,7 +1,7 @@
 """Connects to whichever address of a host name answers first (Happy Eyeballs, RFC 8305).
 
-Trying the addresses one after another is not enough: a silent address would use up the caller's whole timeout. asyncio
-can race TCP connections, but uvloop cannot, and neither can race UDP handshakes.
+Trying the addresses one after another is not enough: a silent address would use up the caller's whole timeout. uvloop
+cannot race connections. aiohappyeyeballs can, but it races only TCP, and does not remember which addresses have failed.
 """
 
 import asyncio

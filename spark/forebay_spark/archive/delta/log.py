@@ -5,7 +5,8 @@ it first, the change is prepared again for the new table version. A job that was
 neither duplicate nor undo a batch of messages.
 
 The deltalake library reads the log, writes checkpoints, and makes the table's first commit. It is not used for later
-commits, because it would also delete old log files.
+commits, because the job needs each commit's exact bytes for its copies, and writes actions that the library's call does
+not take.
 """
 
 import json
