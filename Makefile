@@ -110,6 +110,7 @@ check: venv manual ## Check format, lint, types, layers, protos, generated files
 	$(BIN)/python docs/_generate/generate_grpc.py --check
 	$(BIN)/python docs/_generate/generate_python_api.py --check
 	$(BIN)/python docs/_generate/generate_chart.py --check
+	$(BIN)/python docs/_generate/generate_chart_values.py --check
 	$(BIN)/python docs/_generate/generate_from_innfeed.py --check
 	$(BIN)/python docs/_generate/generate_queue_settings.py --check
 	$(BIN)/python docs/_generate/generate_memory.py --check
@@ -179,6 +180,7 @@ docs: venv ## Generate the reference pages and the performance chart of docs/, a
 	$(BIN)/python docs/_generate/generate_grpc.py
 	$(BIN)/python docs/_generate/generate_python_api.py
 	$(BIN)/python docs/_generate/generate_chart.py
+	$(BIN)/python docs/_generate/generate_chart_values.py
 	$(BIN)/python docs/_generate/generate_from_innfeed.py
 	$(BIN)/python docs/_generate/generate_queue_settings.py
 	$(BIN)/python docs/_generate/generate_memory.py

@@ -82,9 +82,14 @@ class Value(NamedTuple):
 
 def page() -> str:
     """Return the complete README."""
+    return f"{INTRODUCTION}\n{table()}"
+
+
+def table() -> str:
+    """Return the table of all values."""
     schema = json.loads((CHART / "values.schema.json").read_text())
     rows = [row(value, allowed(schema, value.path)) for value in values((CHART / "values.yaml").read_text())]
-    return "\n".join([INTRODUCTION, "| value | meaning | allowed | default |", "|---|---|---|---|", *rows, ""])
+    return "\n".join(["| value | meaning | allowed | default |", "|---|---|---|---|", *rows, ""])
 
 
 def values(text: str) -> Iterator[Value]:

@@ -34,7 +34,7 @@ INTRODUCTION = """\
 
 Any gRPC client can call Forebay. Generate stubs from the files in `protos/`, which document every message and field.
 Each service serves its own API, `ConfigService` and the standard health service on one port.
-[Clients](../clients.md) has example programs.
+[Other languages](../other-languages.md) has example programs.
 
 | Resource | API | Default port | Start with |
 |---|---|---|---|
