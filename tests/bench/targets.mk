@@ -23,6 +23,7 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.conduit_grpc_bench
 	$(BENCH) bench.calls_bench
 	$(BENCH) bench.idle_bench
+	$(BENCH) bench.commands_bench
 	$(BENCH) bench.spark_bench --sizes 150000
 	$(BENCH) bench.archive_rate_bench
 	$(BENCH) bench.replay_rate_bench
@@ -181,6 +182,10 @@ bench-bursts: venv ## Measure the bytes sent per byte delivered in bursts over s
 .PHONY: bench-cli
 bench-cli: venv ## Measure the CPU time of client commands against the last release
 	$(BENCH) bench.cli_bench $(ARGS)
+
+.PHONY: bench-commands
+bench-commands: venv ## Measure a replay, a long table and an idle console with large inputs; ARGS=--check fails on a miss
+	$(BENCH) bench.commands_bench $(ARGS)
 
 .PHONY: bench-archive-memory
 bench-archive-memory: venv ## Measure the memory of an archive's driver and executor
