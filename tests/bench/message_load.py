@@ -1,9 +1,10 @@
 """Load generators for a router or NATS, one process per role.
 
-    python -m bench.message_load {ours,calls,group,pool,rival} {receive,stall,send,ask} ADDRESS MESSAGES BYTES
+    python -m bench.message_load SIDE {receive,stall,send,ask} ADDRESS MESSAGES BYTES
 
-`calls`, `group` and `pool` use generated gRPC stubs. Each program writes one line of JSON when it is ready,
-and one when it is done, in which `cpu` is the CPU time of the measured part.
+The sides `ours`, `worker` and `workers` use our Python client, `calls`, `prefetch`, `group` and `pool` use generated
+gRPC stubs, and `rival` uses nats-py. Each program writes one line of JSON when it is ready, and one when it is done, in
+which `cpu` is the CPU time of the measured part.
 """
 
 import asyncio
@@ -19,7 +20,7 @@ import uvloop
 from bench.programs import report, wait_for_resume
 
 WARM_UP = 200
-"""Number of requests excluded from the measurement."""
+"""Number of requests or jobs excluded from the measurement."""
 BATCH = 256
 """Number of messages sent between flow control checks, or in one call of `Send`."""
 
@@ -91,18 +92,43 @@ async def ours_stall(address: str, messages: int, size: int) -> None:
         report(got=received)
 
 
-async def ours_send(address: str, messages: int, size: int) -> None:
+async def ours_send(address: str, messages: int, size: int, *, balanced: bool = False) -> None:
     from forebay.client.router import Process
 
     body = bytes(size)
     async with Process.connect(address, f"sender-{os.getpid()}") as process:
         sender = await process.thread("sender")
+        recipient = "receivers" if balanced else "receiver"
+        if balanced:  # A sender that lasts has found the members, and may already fill their windows.
+            await asyncio.gather(*(sender.send_confirmed(recipient, "m", balanced=True) for _ in range(WARM_UP)))
         began, cpu = time.monotonic(), time.process_time()
         for _ in range(messages):
-            sender.send("receiver", "m", body)
+            sender.send(recipient, "m", body, balanced=balanced)
             await sender.drain()
         await process.flush()
         report(at=began, cpu=time.process_time() - cpu)
+
+
+async def pool_members(address: str, messages: int, size: int, *, members: int) -> None:
+    """Handle jobs with the members of a pool, which all run in this process."""
+    from forebay.client.router import Message, Process, Thread
+
+    received, done = -WARM_UP, asyncio.Event()
+
+    async def handler(thread: Thread, message: Message) -> None:
+        nonlocal received
+        received += 1
+        if received == messages:
+            done.set()
+
+    async with Process.connect(address, f"receiver-{os.getpid()}") as process:
+        for number in range(members):
+            (await process.thread(f"member-{number}", handler)).join("receivers")
+        await report_arrival(done)
+
+
+worker_receive, workers_receive = partial(pool_members, members=1), partial(pool_members, members=4)
+worker_send = workers_send = partial(ours_send, balanced=True)
 
 
 async def ours_flood(address: str, messages: int, size: int) -> None:
@@ -165,7 +191,7 @@ async def ours_inside(address: str, messages: int, size: int) -> None:
 # Ours, with generated stubs.
 
 
-async def calls_receive(address: str, messages: int, size: int) -> None:
+async def calls_receive(address: str, messages: int, size: int, prefetch: int = 0) -> None:
     from forebay.pb.router.v1 import router_pb2 as pb
     from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
     from support.common.direct import insecure_channel
@@ -183,7 +209,8 @@ async def calls_receive(address: str, messages: int, size: int) -> None:
 
     async with insecure_channel(address) as channel:
         stream = RouterServiceStub(channel).Subscribe()
-        await stream.write(pb.SubscribeRequest(start=pb.Subscription(name="receiver", groups=["receivers"])))
+        start = pb.Subscription(name="receiver", groups=["receivers"], prefetch=prefetch)
+        await stream.write(pb.SubscribeRequest(start=start))
         await stream.read()
         await asyncio.gather(report_arrival(done), acknowledge())
         await stream.done_writing()
@@ -208,6 +235,7 @@ async def calls_send(address: str, messages: int, size: int, distribution: str |
 
 
 group_receive = pool_receive = calls_receive
+prefetch_receive, prefetch_send = partial(calls_receive, prefetch=1024), calls_send
 group_send = partial(calls_send, distribution="DISTRIBUTION_ALL_MEMBERS")
 pool_send = partial(calls_send, distribution="DISTRIBUTION_ONE_MEMBER")
 

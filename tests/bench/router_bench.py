@@ -14,10 +14,16 @@ The rows `router` and `request` use the default Unix socket. `grpc` and `grpc-re
 (`Attach`), and `tcp-request` over the TCP listener. `calls` and `calls-request` use generated stubs: `Send` with 256
 messages in a call, `Request`, and `Subscribe` with its default prefetch. `calls` sends a tenth as many messages.
 `calls-group` and `calls-pool` send them to all members of a group, and to one member. The group has one.
+
+The rows `release-*` divide CPU time by that of the last release, whose router and clients take turns with ours.
+`release-pool` and `release-pool-4` send with the Python client to a pool of one member and of four, and count all three
+processes. `release-calls-pool` and `release-calls-1024` count only the router. They use stubs, to a pool and to a
+subscriber with a prefetch of 1,024.
 """
 
 import argparse
 import asyncio
+import os
 import shutil
 import statistics
 import sys
@@ -26,13 +32,16 @@ from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontext
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
+from unittest.mock import patch
 
 from bench import programs
-from bench.common import cost, in_turns, ratio_line, scratch_directory
+from bench.common import cost, cpu_seconds, in_turns, ratio_line, scratch_directory
 from bench.programs import Program
-from support.common.environment import SCALE
+from compat.released_code import extract
+from support.common.environment import CHECKOUT, SCALE
 from support.common.harness import ServiceHarness
 from support.common.ports import free_port
+from support.common.releases import LAST_RELEASE
 
 MESSAGE_BYTES = 256
 REQUESTS_PER_TURN = 100
@@ -44,6 +53,23 @@ FLOOD = 100_000
 STUB_SIDES = ("calls", "group", "pool")
 CALLS_SHARE = 0.1
 """Part of the messages that they send, which keeps their rows as short as the others."""
+
+
+class ReleaseRow(NamedTuple):
+    """A workload whose CPU time is compared with that of the last release."""
+
+    side: str
+    counts_clients: bool
+    target: float
+    """The highest ratio of our CPU time to that of release 0.11.0."""
+
+
+RELEASE_ROWS = {
+    "release-pool": ReleaseRow("worker", True, 0.5),
+    "release-pool-4": ReleaseRow("workers", True, 0.5),
+    "release-calls-pool": ReleaseRow("pool", False, 0.75),
+    "release-calls-1024": ReleaseRow("prefetch", False, 0.75),
+}
 
 
 class Server(NamedTuple):
@@ -69,7 +95,7 @@ Serve = Callable[[], AbstractAsyncContextManager[Server]]
 def program(
     side: str, role: str, address: str, messages: int, nbytes: int = MESSAGE_BYTES
 ) -> AbstractAsyncContextManager[Program]:
-    client = side if side in ("rival", *STUB_SIDES) else "ours"
+    client = "ours" if side in ("tcp", "grpc") else side
     return programs.program("bench.message_load", client, role, address, messages, nbytes)
 
 
@@ -84,14 +110,15 @@ class RouterCommand(ServiceHarness):
 
 
 @asynccontextmanager
-async def ours(transport: str = "unix") -> AsyncIterator[Server]:
-    """`forebay serve router`, offering one transport."""
+async def ours(transport: str = "unix", code: Path = CHECKOUT / "services") -> AsyncIterator[Server]:
+    """`forebay serve router`, offering one transport. It imports `forebay` from `code`."""
     spec = {
         "unixSocket": transport == "unix",
         "listeners": {"tcp": {"port": free_port()}} if transport == "tcp" else {},
     }
     with scratch_directory() as directory:
         router = RouterCommand(directory, "bench", "", spec, command=True)
+        router.environment["PYTHONPATH"] = str(code)
         try:
             await router.start()
             yield Server(router.address, router.pid)
@@ -161,6 +188,36 @@ async def rates(row: str, side: str, messages: int, rounds: int) -> None:
         turns = {each: partial(rate, each, servers[each], counts[each], costs[each]) for each in costs}
         found = await in_turns(turns, rounds)
     print(result_line(row, side, found, {each: statistics.median(costs[each]) for each in costs}), flush=True)
+
+
+async def cpu_per_message(row: ReleaseRow, code: Path, server: Server, messages: int) -> float:
+    """Return the nanoseconds of CPU time for each message, with clients that import `forebay` from `code`."""
+    with patch.dict(os.environ, PYTHONPATH=str(code)):
+        async with program(row.side, "receive", server.address, messages) as receiver:
+            await receiver.read_report()
+            before = cpu_seconds(server.pid)
+            async with program(row.side, "send", server.address, messages) as sender:
+                reports = await asyncio.gather(sender.read_report(), receiver.read_report())
+                used = cpu_seconds(server.pid) - before
+                await asyncio.gather(sender.process.wait(), receiver.process.wait())  # frees their names
+    if row.counts_clients:
+        used += sum(report["cpu"] for report in reports)
+    return used * 1e9 / messages
+
+
+async def against_release(rows: Mapping[str, ReleaseRow], messages: int, rounds: int) -> None:
+    """Print each row's CPU time per message with this code and with the last release."""
+    async with AsyncExitStack() as stack:
+        released = extract(LAST_RELEASE, stack.enter_context(scratch_directory()), "services")
+        codes = {"ours": CHECKOUT / "services", "released": released / "services"}
+        servers = {name: await stack.enter_async_context(ours(code=code)) for name, code in codes.items()}
+        for title, row in rows.items():
+            turns = {name: partial(cpu_per_message, row, code, servers[name], messages) for name, code in codes.items()}
+            found = await in_turns(turns, rounds)
+            ratio = found["ours"] / found["released"]
+            costs = " ".join(f"{name}={nanoseconds / 1000:.1f}µs" for name, nanoseconds in found.items())
+            verdict = "met" if ratio <= row.target else "MISSED"
+            print(f"{title} {costs} ratio={ratio:.2f} target={row.target:g} {verdict}", flush=True)
 
 
 async def start_requests(stack: AsyncExitStack, side: str, server: Server) -> Requests:
@@ -259,7 +316,7 @@ async def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--messages", type=int, default=300_000 * SCALE)
-    rows = [*REQUEST_ROWS, "inside", "stalled", *RATE_ROWS]
+    rows = [*REQUEST_ROWS, "inside", "stalled", *RATE_ROWS, *RELEASE_ROWS]
     parser.add_argument("--rows", nargs="+", choices=rows, default=rows)
     options = parser.parse_args()
     if requests := {row: side for row, side in REQUEST_ROWS.items() if row in options.rows}:
@@ -272,6 +329,8 @@ async def main() -> None:
     for row, side in RATE_ROWS.items():
         if row in options.rows:
             await rates(row, side, options.messages, options.rounds)
+    if compared := {name: row for name, row in RELEASE_ROWS.items() if name in options.rows}:
+        await against_release(compared, round(options.messages * CALLS_SHARE), options.rounds)
 
 
 if __name__ == "__main__":

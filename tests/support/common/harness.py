@@ -65,6 +65,8 @@ class ServiceHarness:
         self.grpc_port, self.health_port = free_port(), free_port()
         self.running: Running | None = None
         """The latest process."""
+        self.environment: dict[str, str] = {}
+        """Further environment variables of `forebay serve`."""
         self._command = command
         self._log = directory / "log"
         self._revisions = count(1)
@@ -133,7 +135,7 @@ class ServiceHarness:
             file.write_text("\n---\n".join(map(json.dumps, [*self.manifests(), *secrets])))
             command = [FOREBAY, "serve", self.kind.lower(), "-f", file, "--data", self.data]
             # The harness calls the service over TCP without a login, as it does a fork.
-            self.running = Running(command, self._log, {"FOREBAY_REQUIRE_LOGIN": "0"})
+            self.running = Running(command, self._log, {"FOREBAY_REQUIRE_LOGIN": "0", **self.environment})
         else:
             document = self._document()
             main = partial(_serve, self.factory(), self._settings(), document.revision, encode(document))
