@@ -1,9 +1,11 @@
 """`Send`, `Request` and `Subscribe`, called through generated stubs with gRPC's default limits."""
 
+import ast
 import asyncio
 import re
 import subprocess
 import sys
+from types import FunctionType
 
 import grpc
 import pytest
@@ -40,9 +42,29 @@ async def failure(call):
     return from_rpc_error(raised.value)
 
 
-async def test_the_documented_client_has_30_lines_and_works_with_fresh_stubs(router, tmp_path):
+def documented_blocks():
     page = (CHECKOUT / "docs/router/simple-api.md").read_text()
-    generate, program, shown = re.findall(r"```(?:sh|python|console).*?\n(.*?)```", page, re.DOTALL)
+    return re.findall(r"```(?:sh|python|console).*?\n(.*?)```", page, re.DOTALL)
+
+
+async def test_the_documented_subscriber_of_a_stream_handles_every_message_in_order(router, stub):
+    *_, loop = documented_blocks()
+    handled, stream = [], stub.Subscribe()
+    names = {"stream": stream, "pb": pb, "grpc": grpc, "handle": handled.append}
+    code = compile(loop, "manual", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
+    receiving = asyncio.create_task(FunctionType(code, names)())
+    await eventually(lambda: "billing" in router.switch.registry.entries)
+    messages = [pb.Message(body=b"%d" % number) for number in range(1000)]
+
+    await stub.Send(pb.SendRequest(recipient="billing", messages=messages, wait_until_handled=True))
+    await stream.done_writing()
+    await receiving
+
+    assert handled == messages
+
+
+async def test_the_documented_client_has_30_lines_and_works_with_fresh_stubs(router, tmp_path):
+    generate, program, shown, _ = documented_blocks()
     assert len([line for line in program.splitlines() if line]) <= 30
     assert "forebay" not in program
     (tmp_path / "protos").symlink_to(CHECKOUT / "protos")

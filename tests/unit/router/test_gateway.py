@@ -11,7 +11,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.message import read_fields
 from forebay.router.gateway import subscriber
 from forebay.router.settings import NameRule
-from forebay.runtime.errors import InvalidArgumentError
+from forebay.runtime.errors import AbortedError, InvalidArgumentError, ServiceError
 from support.router.threads import Inbox
 from support.router.virtual import FakeCall, scenario, settle
 
@@ -215,3 +215,86 @@ async def test_drain_that_comes_with_the_last_acknowledgement_still_delivers_the
     await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=1)], drain=True))
 
     assert [delivery.message.name for delivery in (await call.read()).deliveries] == ["second"]
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"wait_until_handled": True}, {"distribution": pb.DISTRIBUTION_ONE_MEMBER}],
+    ids=["received", "handled", "pool"],
+)
+@scenario()
+async def test_each_message_of_a_call_has_its_own_outcome(domain, options):
+    [router], call = domain.routers, await subscribe(domain, groups=["workers"], prefetch=100)
+    sending = router.send("workers" if "distribution" in options else "billing", *"aaabbaaacc", **options)
+    deliveries = []
+    while len(deliveries) < 10:
+        deliveries += (await call.read()).deliveries
+    # Only the messages of one name keep their order in a pool, so the stable sort pairs them with their indexes.
+    indexes = sorted(range(10), key="aaabbaaacc".__getitem__)
+    ids = dict(zip(indexes, (each.id for each in sorted(deliveries, key=lambda each: each.message.name)), strict=True))
+
+    acks = [pb.Ack(id=ids[index], rejection="no" if index in (4, 6) else "") for index in (0, 1, 3, 4, 5, 6, 9, 8, 7)]
+    await call.write(pb.SubscribeRequest(acks=acks))
+    await settle()
+    assert not sending.done()
+    await call.done_writing()
+
+    with pytest.raises(ServiceError) as raised:
+        await sending
+    assert raised.value.facts == {"dropped": "4,6", "unknown": "2"}
+
+
+@scenario()
+async def test_acknowledgements_before_an_invalid_one_count(domain):
+    [router], call = domain.routers, await subscribe(domain)
+    sending = router.send("billing", *"abc")
+    await call.read()
+
+    await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=number) for number in (1, 2, 9, 3)]))
+
+    with pytest.raises(ServiceError) as raised:
+        await sending
+    assert raised.value.facts == {"dropped": "", "unknown": "2"}
+
+
+@scenario()
+async def test_subscriber_gets_only_its_prefetch_of_a_parcel_and_urgent_messages_next(domain):
+    [router], call = domain.routers, await subscribe(domain, prefetch=3)
+    sendings = [router.send("billing", *"abcdefg")]
+    assert [each.message.name for each in (await call.read()).deliveries] == [*"abc"]
+    sendings.append(router.send("billing", *"XY", urgent=True))
+    await settle()
+
+    for first, names in ((1, "XYd"), (4, "efg")):
+        await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=first + offset) for offset in range(3)]))
+        assert [each.message.name for each in (await call.read()).deliveries] == [*names]
+    await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=number) for number in (7, 8, 9)]))
+    await asyncio.gather(*sendings)
+
+
+@pytest.mark.parametrize("distribution", [pb.DISTRIBUTION_UNSPECIFIED, pb.DISTRIBUTION_ONE_MEMBER])
+@scenario()
+async def test_call_that_exceeds_the_send_window_continues_in_order(domain, distribution):
+    inbox = Inbox()
+    (await domain.thread("billing", inbox)).join("billing")
+    await settle()
+    bodies = [b"%015000d" % number for number in range(1000)]
+    messages = [pb.Message(name="row", body=body) for body in bodies]
+
+    await domain.routers[0].node.gateway.send(
+        pb.SendRequest(recipient="billing", messages=messages, distribution=distribution), ()
+    )
+    await settle()
+
+    assert inbox.bodies == bodies
+
+
+@scenario()
+async def test_send_to_the_thread_of_another_call_is_rejected(domain):
+    [router], inbox = domain.routers, Inbox()
+    await domain.thread("billing", inbox)
+    await router.send("billing", "first")
+    await settle()
+
+    with pytest.raises(AbortedError, match="has no handler"):
+        await router.send(inbox.messages[0].sender, "second")

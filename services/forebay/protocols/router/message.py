@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from functools import lru_cache
+from operator import add
 from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError
@@ -9,7 +10,7 @@ from google.protobuf.message import DecodeError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.errors import FieldTypeError, MessageTooLargeError
 from forebay.protocols.router.flags import MAY_DECLINE, PROMPT_RECEIPT, RETRANSMITTED, Flag
-from forebay.runtime.grpc.proto_wire import VARINT, field_header, tag, varint
+from forebay.runtime.grpc.proto_wire import VARINT, field_header, field_headers, tag, varint
 
 FieldValue = int | float | str | bytes | bool
 """The types of a message field. Integers are signed and 64 bits wide."""
@@ -152,17 +153,6 @@ def check_fields(fields: Fields) -> dict[str, FieldValue]:
     return dict(fields)
 
 
-def check_size(name: str, body: bytes, fields: Fields | None, correlation: int = 0) -> int:
-    """Return the encoded size of a message. Raises `MessageTooLargeError` if routers cannot carry it."""
-    if fields or correlation or not (name and body):
-        size = len(encode(name, body, fields or {}, correlation))
-    else:
-        size = len(plain_prefix(name, len(body))) + len(body)
-    if size > MAX_MESSAGE_BYTES:
-        raise MessageTooLargeError(size, MAX_MESSAGE_BYTES)
-    return size
-
-
 def check_header(ttl: int, flags: int) -> None:
     """Raise `ValueError` unless the hop limit and the flags fit into their protobuf fields."""
     for field, value in (("ttl", ttl), ("flags", flags)):
@@ -236,6 +226,22 @@ def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> byte
     """Serialize one message, including its typed `fields`, as a protobuf `Messages` value."""
     data = to_protobuf(name, body, fields, correlation).SerializeToString()
     return field_header(_MESSAGES, len(data)) + data
+
+
+def encode_checked(name: str, body: bytes, fields: Fields | None, correlation: int) -> bytes:
+    """Serialize one message like `encode`. Raises `MessageTooLargeError` if routers cannot carry it."""
+    if fields or correlation or not (name and body):
+        encoded = encode(name, body, fields or {}, correlation)
+    else:
+        encoded = plain_prefix(name, len(body)) + body
+    if len(encoded) > MAX_MESSAGE_BYTES:
+        raise MessageTooLargeError(len(encoded), MAX_MESSAGE_BYTES)
+    return encoded
+
+
+def wrap_each(contents: list[bytes]) -> list[bytes]:
+    """Turn each serialized protobuf `Message` into a `Messages` value of its own."""
+    return list(map(add, field_headers(_MESSAGES, map(len, contents)), contents, strict=True))
 
 
 def decode(parcel: pb.Parcel, deadline: float = 0.0) -> list[Message]:

@@ -1,7 +1,7 @@
 """The input queue of a named thread, with three priorities: events, urgent and regular messages."""
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import TypeVar
@@ -186,6 +186,16 @@ class ThreadQueue[I, M]:
         if self._urgent:
             return self._urgent.popleft()
         return self._regular.popleft() if self._regular else None
+
+    def upcoming(self) -> Iterator[M]:
+        """Iterate over the next messages that have one priority, without removing them."""
+        return iter(self._urgent or self._regular)
+
+    def skip(self, count: int) -> None:
+        """Remove the first `count` messages of `upcoming`."""
+        queue = self._urgent or self._regular
+        for _ in range(count):
+            queue.popleft()
 
     def remove(self, is_chosen: Callable[[M], bool]) -> list[M]:
         """Remove and return the queued messages for which `is_chosen` returns True.

@@ -9,21 +9,23 @@ from functools import lru_cache
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import REQUEST
 from forebay.protocols.router.message import Header
-from forebay.runtime.grpc.proto_wire import VARINT, field_header, repeated, tag, varints
+from forebay.runtime.grpc.proto_wire import VARINT, field_headers, repeated, tag, varints
 
 _ID_TAG = tag(pb.Delivery.ID_FIELD_NUMBER, VARINT)
 _MESSAGE = pb.Delivery.MESSAGE_FIELD_NUMBER
 _DELIVERIES = pb.SubscribeResponse.DELIVERIES_FIELD_NUMBER
 
 
-def build_response(first_id: int, messages: Sequence[tuple[Header, bytes]]) -> pb.SubscribeResponse:
-    """Build a `Subscribe` response from (header, serialized content) pairs, with IDs from `first_id`."""
-    ids = varints(first_id, len(messages), _ID_TAG)
-    deliveries = [
-        b"".join((encoded_id, _envelope(head), field_header(_MESSAGE, len(content)), content))
-        for encoded_id, (head, content) in zip(ids, messages, strict=True)
-    ]
-    return pb.SubscribeResponse.FromString(repeated(_DELIVERIES, deliveries))
+def build_response(first_id: int, batches: Sequence[tuple[Header, list[bytes]]]) -> pb.SubscribeResponse:
+    """Build a `Subscribe` response from serialized contents and their shared headers, with IDs from `first_id`."""
+    envelopes: list[bytes] = []
+    contents: list[bytes] = []
+    for head, batch in batches:
+        envelopes += [_envelope(head)] * len(batch)
+        contents += batch
+    ids = varints(first_id, len(contents), _ID_TAG)
+    parts = zip(ids, envelopes, field_headers(_MESSAGE, map(len, contents)), contents, strict=True)
+    return pb.SubscribeResponse.FromString(repeated(_DELIVERIES, list(map(b"".join, parts))))
 
 
 @lru_cache(maxsize=256)

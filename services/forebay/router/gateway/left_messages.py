@@ -6,8 +6,7 @@ This applies to messages that are addressed to the subscriber's own name, and no
 from dataclasses import dataclass, field
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.confirmations import Settle
-from forebay.protocols.router.endpoint.settlements import Settlements, StreamId
+from forebay.protocols.router.endpoint.settlements import Settlement, Settlements, StreamId
 from forebay.protocols.router.message import Message
 from forebay.protocols.router.receipts import receipt_for
 
@@ -24,7 +23,7 @@ MESSAGE_OVERHEAD = 500
 class _Left:
     first: int
     """The sequence number of this sender's first postponed message, from which it must retransmit."""
-    kept: dict[Message, Settle] = field(default_factory=dict)
+    kept: dict[Message, Settlement] = field(default_factory=dict)
     nbytes: int = 0
     is_complete: bool = True
 
@@ -60,12 +59,12 @@ class LeftMessages:
         left.first = min(left.first, message.sequence)
         # The stream can end in the middle of a parcel that was taken back. Its rest must not be lost then.
         is_divisible = self._settlements.is_divisible(message)
-        settle = self._settlements.open.pop(message, None)
+        settlement = self._settlements.open.pop(message, None)
         size = len(message.body) + MESSAGE_OVERHEAD
         if not is_divisible or self._nbytes + size > MAX_KEPT_BYTES:
             left.is_complete = False
-        elif settle:
-            left.kept[message] = settle
+        elif settlement:
+            left.kept[message] = settlement
             left.nbytes += size
             self._nbytes += size
 

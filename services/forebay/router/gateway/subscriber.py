@@ -5,6 +5,7 @@ The module `move` decides what happens to these messages when the router shuts d
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from itertools import islice
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
@@ -67,8 +68,8 @@ class Subscriber:
         self._outgoing = outgoing
         self._clock = clock
         self._deliveries = UnacknowledgedDeliveries()
-        self._unwritten: list[tuple[Header, bytes]] = []
-        """The headers and contents of the deliveries that have not been written to the stream yet."""
+        self._unwritten: list[tuple[Header, list[bytes]]] = []
+        """The contents of the deliveries that have not been written to the stream yet, with their shared headers."""
         self._unwritten_bytes = 0
         self._wakeup = asyncio.Event()
         self._capacity = asyncio.Event()
@@ -92,6 +93,7 @@ class Subscriber:
         """Queue a message for the gRPC caller, and then wait until the caller has capacity for another one.
 
         A message that is too large for the caller is dropped. During a shutdown, the message may be withheld.
+        Otherwise, the following messages of its parcel are taken too, as far as the caller has capacity.
         """
         if self.move and not await self._passes(thread, self.move, message):
             return
@@ -102,13 +104,36 @@ class Subscriber:
             if not thread.settlements.settle(message, Failure(DROP_TOO_LARGE, extra)):
                 self._outgoing.count(DROP_TOO_LARGE, 1)
             return
-        self._deliveries.add(message, size)
-        self._unwritten_bytes += size
-        self._unwritten.append((message.head, content))
+        messages, contents = [message], [content]
+        if thread.state is RUNNING and not self.move:
+            self._take_rest_of_parcel(thread, messages, contents)
+        sizes = list(map(len, contents))
+        self._deliveries.add(messages, sizes)
+        self._unwritten_bytes += sum(sizes)
+        self._unwritten.append((message.head, contents))
         self._wakeup.set()
         while self._full() and thread.state < STOPPED:
             self._capacity.clear()
             await self._capacity.wait()
+
+    def _take_rest_of_parcel(self, thread: Thread, messages: list[Message], contents: list[bytes]) -> None:
+        """Extend two lists, which hold one message, with the queued messages that share its header and deadline."""
+        head, deliveries = messages[0].head, self._deliveries
+        room = max(0, self._prefetch - len(deliveries.by_id) - 1)
+        free_bytes = min(MAX_UNACKNOWLEDGED_BYTES - deliveries.nbytes, BATCH_BYTES - self._unwritten_bytes)
+        free_bytes -= len(contents[0])
+        for message in islice(thread.queue.upcoming(), room):
+            if message.head is not head or free_bytes <= 0:
+                break
+            content = content_of(message).SerializeToString()
+            if len(content) > self._max_bytes:
+                break
+            messages.append(message)
+            contents.append(content)
+            free_bytes -= len(content)
+        thread.queue.skip(len(messages) - 1)
+        if thread.gate.waiters and thread.queue.low:
+            thread.release()
 
     async def _passes(self, thread: Thread, move: Move, message: Message) -> bool:
         """Return whether to deliver `message` to the subscriber although the router is shutting down.
@@ -133,7 +158,7 @@ class Subscriber:
 
     def _unwritten_ids(self) -> range:
         end = self._deliveries.last_id + 1
-        return range(end - len(self._unwritten), end)
+        return range(end - sum(len(contents) for _, contents in self._unwritten), end)
 
     def _full(self) -> bool:
         return (
@@ -274,8 +299,15 @@ class Subscriber:
         self._wakeup.set()
 
     async def _acknowledge(self, thread: Thread, acks: Iterable[pb.Ack]) -> None:
+        handled: list[Message] = []  # Consecutive plain acknowledgements are cheaper to apply together.
         for index, ack in enumerate(acks):
-            if (message := self._deliveries.acknowledge(ack.id)) is None:
+            message = self._deliveries.acknowledge(ack.id)
+            if message and not (self.move or message.head.flags & REQUEST or ack.rejection):
+                handled.append(message)
+                continue
+            thread.settlements.settle_all(handled)
+            handled.clear()
+            if message is None:
                 raise invalid_field(f"acks[{index}].id", f"is {ack.id}: acknowledge each delivery of this stream once")
             if self.move:
                 self.move.note_acknowledgement(ack.id)
@@ -288,3 +320,4 @@ class Subscriber:
                     await thread.drain()
                 thread.reply(message, ack.reply.name, ack.reply.body, read_fields(ack.reply.fields))
             thread.ack(message)
+        thread.settlements.settle_all(handled)

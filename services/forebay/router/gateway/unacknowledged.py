@@ -19,14 +19,14 @@ class UnacknowledgedDeliveries:
         """The ID of the oldest unacknowledged delivery, or infinity if there is none."""
         return next(iter(self.by_id), math.inf)
 
-    def add(self, message: Message, size: int) -> None:
-        """Record a message that is being delivered to the subscriber.
+    def add(self, messages: list[Message], sizes: list[int]) -> None:
+        """Record messages that are being delivered to the subscriber.
 
-        It gets the next delivery ID, which is stored in `last_id`.
+        They get the next delivery IDs, the last of which is stored in `last_id`.
         """
-        self.last_id += 1
-        self.by_id[self.last_id] = message, size
-        self.nbytes += size
+        self.by_id.update(enumerate(zip(messages, sizes, strict=True), self.last_id + 1))
+        self.last_id += len(messages)
+        self.nbytes += sum(sizes)
 
     def acknowledge(self, delivery_id: int) -> Message | None:
         """Remove and return the message that the subscriber has acknowledged.

@@ -9,9 +9,9 @@ from forebay.protocols.router.message import (
     Marker,
     Message,
     check_fields,
-    check_size,
     decode,
     encode,
+    encode_checked,
     encode_correlated,
     plain_prefix,
 )
@@ -93,5 +93,5 @@ def test_unknown_field_type_decodes_as_an_empty_string():
 @pytest.mark.parametrize("name", ["", "quote"])
 @pytest.mark.parametrize("body", [b"", bytes(200)], ids=len)
 @pytest.mark.parametrize(("fields", "correlation"), [({}, 0), ({"price": 7}, 0), ({}, 2**47)])
-def test_size_that_is_checked_against_the_limit_is_that_of_the_encoding(name, body, fields, correlation):
-    assert check_size(name, body, fields, correlation) == len(encode(name, body, fields, correlation))
+def test_encoding_that_is_checked_against_the_limit_is_that_of_protobuf(name, body, fields, correlation):
+    assert encode_checked(name, body, fields, correlation) == encode(name, body, fields, correlation)

@@ -8,6 +8,11 @@ When a member answers a discovery request or finishes a message, it reports how 
 senders. That report can be outdated, and several senders can choose the same idle member at once. A member may
 therefore decline a message if the sender wrongly believed it to be idle.
 
+A parcel costs far more than a message in it. If each receipt were answered by a parcel of the same size, a member's
+window would split into ever smaller parcels, which never join again. While more messages wait than the members have
+room for, a member that handles one message at a time is therefore refilled when half of its window is free, or after
+`REFILL_SECONDS`. A member that may handle messages in parallel is always refilled at once.
+
 Failures are handled as follows:
 
 - If a member leaves before it has started to handle a message, another member gets the message.
@@ -21,9 +26,10 @@ import asyncio
 import math
 import random
 from collections import OrderedDict
-from collections.abc import Container
-from dataclasses import dataclass
+from collections.abc import Container, Iterable, Iterator
+from dataclasses import dataclass, field
 from functools import partial
+from heapq import heapify, heappop, heapreplace
 from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
@@ -34,7 +40,7 @@ from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.settings import DEFAULT_PREFETCH, ProcessSettings
 from forebay.protocols.router.events import Failure
 from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, NOTIFY_DROP, RETRANSMITTED, SENT_ONCE
-from forebay.protocols.router.message import Fields, check_header, check_size
+from forebay.protocols.router.message import Fields, check_header, encode_checked
 from forebay.protocols.router.outbox import Outbox, timeout_ms
 from forebay.protocols.router.receipts import failure_of
 from forebay.protocols.router.skal import (
@@ -57,6 +63,11 @@ GATHER_SECONDS = 0.05
 """Seconds for which a sender waits for further group members to answer after it has found the first.
 
 Until then, only idle members get messages.
+"""
+REFILL_SECONDS = 0.002
+"""Maximum seconds for which a sender collects messages for a sequential member that still has others to handle.
+
+The limit matters on a slow link, where the member needs its whole window to stay busy.
 """
 MAX_DECLINES = 8
 """Maximum number of times that busy group members may decline one load-balanced message.
@@ -87,15 +98,20 @@ class Job(NamedTuple):
     """A load-balanced message, which goes to one member of the group."""
 
     sequence: int
-    body: bytes
-    fields: Fields | None
+    encoded: bytes
+    """The message, serialized as a protobuf `Messages` value."""
     ttl: int
     flags: int
     correlation: int
     size: int
-    settle: Settle
+    settle: Settle | None
+    """The callback for the message's outcome. Without one, only a failure is reported, to `Balancer.on_failed`."""
     deadline: float
-    declines: int = 0
+    declines: int
+
+
+_new_tuple = tuple.__new__
+"""Creates a named tuple directly, which takes half the time of the constructor."""
 
 
 @dataclass(slots=True)
@@ -107,8 +123,8 @@ class _Member:
     The initial value is random, so that different senders choose different members.
     """
     active: bool = True
-    unhandled: int = 0
-    """Number of messages that this load balancer has sent to the group member, and that are not handled yet."""
+    unhandled: dict[int, Job] = field(default_factory=dict)
+    """The messages from this load balancer that the member has yet to handle, by their numbers in `outbox`."""
     others: int = 0
     """Number of messages from other senders that this group member has yet to handle, as it last reported."""
     reported: float = 0.0
@@ -120,17 +136,33 @@ class _Member:
     The limit starts at 1, unless the member has asked for many messages at once. It grows with each message that the
     member handles, up to the sender's `prefetch` setting. A member that is stuck therefore ties up only a few messages.
     """
+    is_sequential: bool = False
+    """Whether the member has said that it handles one message at a time."""
+    refill: asyncio.TimerHandle | None = None
+    """The timer that ends the collection of messages for this member, while one is in progress."""
 
-    def rank(self) -> tuple[float, float]:
-        """Return a sort key that orders group members by load. The member with the lowest key gets the next message."""
-        return (self.unhandled + self.others) / self.prefetch, self.turn
+    def load(self) -> float:
+        """Return how busy the member is, as a fraction of what it has asked for."""
+        return (len(self.unhandled) + self.others) / self.prefetch
+
+    def room(self) -> int:
+        """Return the number of further messages that this member may be given."""
+        room = min(self.allowance, self.prefetch - self.others) - len(self.unhandled)
+        # One message may always wait at a member, so that other senders cannot starve this one.
+        return room if self.unhandled else max(1, room)
+
+    def cancel_refill(self) -> None:
+        """Stop the timer that ends the collection of messages for this member."""
+        if self.refill:
+            self.refill.cancel()
+            self.refill = None
 
     def report(self, load: int, now: float) -> None:
         """Record a load report from this group member.
 
         `load` is the number of messages from all senders that it has yet to handle.
         """
-        self.others, self.reported = max(0, load - self.unhandled), now
+        self.others, self.reported = max(0, load - len(self.unhandled)), now
 
 
 class Balancer:
@@ -161,6 +193,8 @@ class Balancer:
         self.used = now
         """Approximate time at which this load balancer last had messages to deliver."""
         self.on_progress: Callable[[], None] = lambda: None
+        self.on_failed: Callable[[int, int, Failure], None] = lambda *_: None
+        """A callback for a failed message that has no callback of its own. It gets its sequence number and flags."""
         self.on_request_handled: Callable[[int, Outbox, int], None] = lambda *_: None
         """A callback for when a group member has handled a request. The reply may come later.
 
@@ -174,11 +208,16 @@ class Balancer:
         """
         self._probe = probe
         self._name = probe.probe_name
+        self._checked_flags = 0
+        self._ttl = 0
+        """The hop limit of the latest message, which the search for members uses too."""
         self._pool = pool
         self._clock = clock
         self._outgoing = outgoing
         self._settings = settings
         self._backlog: OrderedDict[int, Job] = OrderedDict()
+        self._is_saturated = False
+        """Whether the members take no further message before the next receipt or timer, which both dispatch."""
         self._turns = 1
         self._gathering: asyncio.TimerHandle | None = None
         self._members: dict[str, _Member] = {}
@@ -238,24 +277,48 @@ class Balancer:
         ttl: int,
         flags: int,
         correlation: int,
-        settle: Settle,
+        settle: Settle | None,
         deadline: float = 0.0,
     ) -> None:
         """Queue a message for the least busy group member.
 
         The message gets the sequence number `self.next`. Raises `MessageTooLargeError` or `ValueError`.
         """
-        check_header(ttl, flags)
-        if flags & SENT_ONCE:
-            raise ValueError("a load-balanced message needs a receipt: remove Flag.DROP_OK and Flag.MULTICAST")
-        size = check_size(self._name, body, fields, correlation)
-        self._backlog[self.next] = Job(
-            self.next, body, fields, ttl, flags & ~NOTIFY_DROP, correlation, size, settle, deadline
+        if flags != self._checked_flags or ttl is not self._ttl:  # An equal float must fail the check.
+            check_header(ttl, flags)
+            if flags & SENT_ONCE:
+                raise ValueError("a load-balanced message needs a receipt: remove Flag.DROP_OK and Flag.MULTICAST")
+            self._checked_flags = flags
+        encoded, sequence = encode_checked(self._name, body, fields, correlation), self.next
+        size = len(encoded)
+        self._backlog[sequence] = _new_tuple(
+            Job, (sequence, encoded, ttl, flags, correlation, size, settle, deadline, 0)
         )
-        self.next += 1
+        self.next = sequence + 1
         self.nbytes += size
+        self._added(ttl, deadline)
+
+    def put_encoded(self, messages: Iterable[bytes], settles: Iterator[Settle], ttl: int, flags: int) -> None:
+        """Queue serialized messages like `put`, but stop after one that may fill the send window.
+
+        The caller has checked the messages and their header. Each message takes the next callback of `settles`.
+        """
+        backlog, is_full = self._backlog, self._settings.outbox.is_full
+        for encoded, settle in zip(messages, settles, strict=False):
+            sequence, size = self.next, len(encoded)
+            backlog[sequence] = _new_tuple(Job, (sequence, encoded, ttl, flags, 0, size, settle, 0.0, 0))
+            self.next = sequence + 1
+            self.nbytes += size
+            if is_full(len(backlog), self.nbytes, was_full=self.full):
+                break
+        self._added(ttl, 0.0)
+
+    def _added(self, ttl: int, deadline: float) -> None:
         self.used = self._now
-        self._probe.ttl = ttl
+        self._ttl = ttl
+        if self._is_saturated:
+            self.full = self._settings.outbox.is_full(len(self._backlog), self.nbytes, was_full=self.full)
+            return
         if self._probing and 0 < deadline < self._probed_deadline and not self._has_members():
             self._outgoing.probe(self._member_probe())
         self._dispatch()
@@ -286,7 +349,8 @@ class Balancer:
         if (member := self._members.get(address)) is None:
             outbox = self._pool.open_outbox(address, split(self.recipient)[0])
             member = self._members[address] = _Member(outbox, random.random())  # noqa: S311 only spreads senders
-        member.active = True
+            outbox.confirmations.watcher = partial(self._settled, member)
+        member.active, member.is_sequential = True, answer.sequential
         member.prefetch = answer.prefetch or DEFAULT_PREFETCH
         member.outbox.member = answer.member
         if answer.concurrent:
@@ -316,7 +380,7 @@ class Balancer:
             self._outgoing.count(failure.notice, len(dropped))
         for job in dropped:
             self.nbytes -= job.size
-            job.settle(failure)
+            self._fail(job, failure)
 
     def tick(self, now: float) -> None:
         """Do the load balancer's periodic work. Call this about twice per second.
@@ -344,6 +408,7 @@ class Balancer:
 
     def crashed(self, threads: Container[str]) -> None:
         """Stop giving messages to these crashed group members, until they answer a new search."""
+        self._is_saturated = False
         for address, member in self._members.items():
             if address in threads:
                 member.active = False
@@ -361,39 +426,99 @@ class Balancer:
         if self._gathering:
             self._gathering.cancel()
         for member in self._members.values():
+            member.cancel_refill()
             self._pool.close_outbox(member.outbox)
         self._members.clear()
 
     def _has_members(self) -> bool:
         return any(map(_IS_ACTIVE, self._members.values()))
 
-    def _dispatch(self) -> None:
-        """Assign the queued messages to the least busy group members, for as long as any member has capacity."""
+    def _dispatch(self, due: _Member | None = None) -> None:
+        """Assign the queued messages to the least busy group members, for as long as any member has capacity.
+
+        `due` is a member for which messages have been collected long enough.
+        """
         backlog = self._backlog
-        if backlog and (self._now - self._probed >= PROBE_SECONDS or not (self._probing or self._has_members())):
-            self._send_probe()
-        while backlog and (member := self._least_busy()):
-            _, job = backlog.popitem(last=False)
-            self.nbytes -= job.size
-            outbox, flags = member.outbox, job.flags | CONFIRM
-            is_idle = not (member.unhandled or member.others)
-            # A sole member would only get the message back, behind later ones.
-            has_choice = self._gathering or len(self._members) > 1
-            if is_idle and has_choice and job.declines < MAX_DECLINES and job.size <= MAX_DECLINABLE_BYTES:
-                flags |= MAY_DECLINE
-            sequence = outbox.put(self._name, job.body, job.fields, job.ttl, flags, job.correlation, job.deadline)
-            outbox.confirmations.add(sequence, partial(self._settled, member, job, sequence), handled=True)
-            member.unhandled += 1
-            self._outgoing.ready(outbox)
+        if backlog:
+            if self._now - self._probed >= PROBE_SECONDS or not (self._probing or self._has_members()):
+                self._send_probe()
+            rooms = self._rooms()
+            if len(backlog) > sum(room for _, room in rooms):
+                rooms = [(member, room) for member, room in rooms if member is due or not self._collects(member, room)]
+            self._assign(rooms)
+        # A full outbox can reopen at a receipt that settles nothing, and so does not dispatch.
+        self._is_saturated = (
+            bool(backlog) and self._has_members() and not any(member.outbox.full for member in self._members.values())
+        )
         self.full = self._settings.outbox.is_full(len(backlog), self.nbytes, was_full=self.full)
         self.on_progress()
+
+    def _rooms(self) -> list[tuple[_Member, int]]:
+        """Return the members that may be given messages now, and how many each."""
+        members = [member for member in self._members.values() if member.active and not member.outbox.full]
+        if self.is_last_resort and (self._gathering or self.has_member_except(self.is_last_resort)):
+            members = [member for member in members if not self.is_last_resort(member.outbox.recipient)]
+        if self._gathering:
+            return [(member, 1) for member in members if not (member.unhandled or member.others)]
+        return [(member, room) for member in members if (room := member.room()) > 0]
+
+    def _collects(self, member: _Member, room: int) -> bool:
+        """Return whether to wait until a member has more room, and if so, limit that wait."""
+        if not member.is_sequential or room >= len(member.unhandled):
+            return False
+        if member.refill is None:
+            member.refill = asyncio.get_running_loop().call_later(REFILL_SECONDS, self._refill, member)
+        return True
+
+    def _refill(self, member: _Member) -> None:
+        member.refill = None
+        self._dispatch(due=member)
+
+    def _assign(self, rooms: list[tuple[_Member, int]]) -> None:
+        """Give each queued message in turn to the least busy of some members, until they have no more room."""
+        # The index only keeps members from being compared.
+        heap = [(member.load(), member.turn, index, room, member) for index, (member, room) in enumerate(rooms)]
+        heapify(heap)
+        starts = [(member, member.outbox.next) for member, _ in rooms]
+        while self._backlog and heap:
+            _, _, index, room, member = heap[0]
+            room -= self._give(member, 1 if len(heap) > 1 else room)
+            member.turn = self._turns = self._turns + 1
+            if room and not member.outbox.full:
+                heapreplace(heap, (member.load(), member.turn, index, room, member))
+            else:
+                heappop(heap)
+        for member, start in starts:
+            if given := range(start, member.outbox.next):
+                member.outbox.confirmations.watch(given)
+                member.cancel_refill()
+                self._outgoing.ready(member.outbox)
+
+    def _give(self, member: _Member, limit: int) -> int:
+        """Move up to `limit` messages from the backlog to a member's outbox, and return their number."""
+        backlog, outbox, unhandled = self._backlog, member.outbox, member.unhandled
+        given = 0
+        while backlog and given < limit and not outbox.full:
+            _, job = backlog.popitem(False)
+            flags = job.flags & ~NOTIFY_DROP | CONFIRM
+            if not (unhandled or member.others) and self._may_decline(job):
+                flags |= MAY_DECLINE
+            unhandled[outbox.put_encoded(job.encoded, job.ttl, flags, job.deadline)] = job
+            self.nbytes -= job.size
+            given += 1
+        return given
+
+    def _may_decline(self, job: Job) -> bool:
+        # A sole member would only get the message back, behind later ones.
+        has_choice = bool(self._gathering) or len(self._members) > 1
+        return has_choice and job.declines < MAX_DECLINES and job.size <= MAX_DECLINABLE_BYTES
 
     def _member_probe(self) -> pb.Parcel:
         """Build the request that searches for the group's members.
 
         If no member is known, the request carries the earliest deadline of the waiting messages.
         """
-        probe = pb.Parcel(first=self.next, flags=MULTICAST | NOTIFY_DROP)
+        probe = pb.Parcel(first=self.next, flags=MULTICAST | NOTIFY_DROP, ttl=self._ttl)
         probe.MergeFrom(self._probe)
         waiting = () if self._has_members() else self._backlog.values()
         self._probed_deadline = min((job.deadline for job in waiting if job.deadline), default=math.inf)
@@ -415,42 +540,40 @@ class Balancer:
             )
         self._probed, self._probing = self._now, True
 
-    def _least_busy(self) -> _Member | None:
-        free = [member for member in self._members.values() if self._has_capacity(member)]
-        if self.is_last_resort and (self._gathering or self.has_member_except(self.is_last_resort)):
-            free = [member for member in free if not self.is_last_resort(member.outbox.recipient)]
-        if not free:
-            return None
-        member = min(free, key=_Member.rank) if len(free) > 1 else free[0]
-        member.turn = self._turns = self._turns + 1
-        return member
-
-    def _has_capacity(self, member: _Member) -> bool:
-        if not member.active or member.outbox.full:
-            return False
-        load = member.unhandled + member.others
-        if self._gathering:
-            return not load
-        # One message may always wait at a member, so that other senders cannot starve this one.
-        return not member.unhandled or (member.unhandled < member.allowance and load < member.prefetch)
-
-    def _settled(self, member: _Member, job: Job, sequence: int, failure: Failure | None) -> None:
-        member.unhandled -= 1
+    def _settled(self, member: _Member, sequences: list[int], failure: Failure | None) -> None:
+        """Apply the common outcome of some messages that a member was given, and hand out further ones."""
+        if failure:
+            for sequence in sequences:
+                self._failed_at(member, member.unhandled.pop(sequence), failure)
+            return
+        for sequence in sequences:
+            job = member.unhandled.pop(sequence)
+            if job.correlation:
+                self.on_request_handled(job.correlation, member.outbox, sequence)
+            if job.settle:
+                job.settle(None)
+        member.allowance = min(member.allowance + len(sequences), self._settings.prefetch)
         member.report(member.outbox.recipient_load, self._now)
-        declined = failure is not None and failure.notice == BUSY
+        self._dispatch()
+
+    def _failed_at(self, member: _Member, job: Job, failure: Failure) -> None:
+        member.report(member.outbox.recipient_load, self._now)
+        declined = failure.notice == BUSY
         if declined:
             member.others = max(1, member.outbox.recipient_load)
             job = job._replace(declines=job.declines + 1)
-        elif failure is None:
-            member.allowance = min(member.allowance + 1, self._settings.prefetch)
-            if job.correlation:
-                self.on_request_handled(job.correlation, member.outbox, sequence)
         elif failure.notice in (*_TRY_ANOTHER, OUTCOME_UNKNOWN):
             member.active, member.allowance = False, 1
-        if declined or (failure and failure.notice in _TRY_ANOTHER):
+        if declined or failure.notice in _TRY_ANOTHER:
             self._backlog[job.sequence] = job
             self._backlog.move_to_end(job.sequence, last=False)
             self.nbytes += job.size
         else:
-            job.settle(failure)
+            self._fail(job, failure)
         self._dispatch()
+
+    def _fail(self, job: Job, failure: Failure) -> None:
+        if job.settle:
+            job.settle(failure)
+        else:
+            self.on_failed(job.sequence, job.flags, failure)

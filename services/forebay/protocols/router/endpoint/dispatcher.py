@@ -3,6 +3,8 @@
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from functools import partial
+from itertools import groupby
+from operator import attrgetter
 from typing import Any, Protocol
 
 from google.protobuf.message import DecodeError
@@ -46,6 +48,7 @@ from forebay.protocols.router.skal import (
 from forebay.util.library_log import LibraryLogger
 
 MAX_RECEIPT_COUNT = 2**32 - 1
+_NAME = attrgetter("name")
 _IN_DOUBT = Failure(OUTCOME_UNKNOWN, "the subscriber may have received this message before its router failed")
 
 log = LibraryLogger(__name__)
@@ -321,9 +324,10 @@ class InboundDispatcher:
         process = self._process
         held_for = parcel.held_for
         shares: defaultdict[str, list[Message]] = defaultdict(list)
-        for message in messages:
-            for name in process.filters.matching_threads(group, message.name):
-                shares[name].append(message)
+        for message_name, run in groupby(messages, _NAME):
+            named_alike = list(run)
+            for name in process.filters.matching_threads(group, message_name):
+                shares[name] += named_alike
         for name in parcel.except_threads:
             shares.pop(name, None)
         sender = process.local(parcel.sender)
@@ -374,6 +378,7 @@ class InboundDispatcher:
             receipt = receipt_for(probe, pb.OUTCOME_MEMBER)
             receipt.recipient, receipt.member, receipt.load = thread.address, thread.incarnation, thread.load
             receipt.prefetch, receipt.concurrent = min(member.prefetch, MAX_RECEIPT_COUNT), member.concurrent
+            receipt.sequential = not thread.settlements.manual
             self._process.outgoing.receipt(receipt)
 
     def _overflow(self, thread: Thread, group: str, refused: int) -> None:

@@ -12,13 +12,14 @@ from forebay.protocols.router.endpoint.mailbox import Mailbox, MailboxHost
 from forebay.protocols.router.endpoint.outbox_registry import OutboxRegistry
 from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
 from forebay.protocols.router.endpoint.pending_requests import PendingRequests
-from forebay.protocols.router.endpoint.thread_state import FINISHING, Arrival
+from forebay.protocols.router.endpoint.thread_state import ENDED, FINISHING, Arrival
 from forebay.protocols.router.endpoint.upstream import CURRENT_UPSTREAM, NO_UPSTREAM, Upstream
 from forebay.protocols.router.errors import BadNameError
+from forebay.protocols.router.events import Failure, undelivered
 from forebay.protocols.router.flags import (
     NOTIFY_DROP,
 )
-from forebay.protocols.router.message import Header, Message
+from forebay.protocols.router.message import Header, Marker, Message
 from forebay.protocols.router.outbox import Outbox
 from forebay.protocols.router.skal import (
     DEFAULT_TTL,
@@ -221,12 +222,16 @@ class RecipientTable:
             )
             balancer = Balancer(probe, self, process.outgoing, process.settings, process.clock)
             balancer.on_progress = partial(thread.gate.received, balancer)
+            balancer.on_failed = partial(self._report_job, balancer.incarnation, group)
             balancer.on_request_handled = self._requests.expect
             if thread.ending:
                 balancer.is_last_resort = self._is_local
             self._balancers[address, name, upstream] = balancer
             process.outboxes.balancers[balancer.incarnation] = balancer, thread
         return balancer
+
+    def _report_job(self, incarnation: int, group: str, sequence: int, flags: int, failure: Failure) -> None:
+        self._thread.dropped(undelivered(failure, Marker(self._thread.address, incarnation, sequence), group), flags)
 
     def prefer_other_processes(self) -> None:
         """Make load-balanced messages go to group members in other processes where possible.
@@ -268,7 +273,7 @@ class RecipientTable:
         return False
 
     def _check(self) -> None:
-        if self._thread.ended.done():
+        if self._thread.state is ENDED:
             raise ThreadEndedError(f"thread {self._thread.name} has ended and cannot send")
 
     def _next_incarnation(self) -> int:

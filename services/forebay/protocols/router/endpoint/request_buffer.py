@@ -4,12 +4,13 @@ That includes outgoing messages, acknowledgements, flow control signals and regi
 """
 
 from collections import Counter, deque
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.events import Failure
 from forebay.protocols.router.flags import CONFIRM, PROMPT_RECEIPT, SENT_ONCE
-from forebay.protocols.router.message import Message
+from forebay.protocols.router.message import Header, Message
 from forebay.protocols.router.outbox import ALONE_BYTES, Outbox
 from forebay.protocols.router.receipts import receipt_for
 from forebay.protocols.router.skal import CONTROL_TTL, OUTCOME_UNKNOWN
@@ -43,6 +44,18 @@ RECEIPT_BATCH_SECONDS = 0.005
 Forwarding an acknowledgement costs each router as much as forwarding a message. The delay does not slow down requests
 and replies, because they do not wait for acknowledgements.
 """
+
+
+@dataclass(slots=True)
+class _SettledRun:
+    """A queued receipt for consecutive messages, with copies of its fields, which are slow to read from protobuf."""
+
+    receipt: pb.Receipt
+    head: Header
+    failure: Failure | None
+    part_of: int
+    first: int
+    end: int
 
 
 class RequestBuffer:
@@ -83,12 +96,11 @@ class RequestBuffer:
         self._memberships: list[pb.Membership] = []
         self._signals: list[pb.Signal] = []
         self._receipts: list[pb.Receipt] = []
-        self._settled: pb.Receipt | None = None
+        self._settled: _SettledRun | None = None
         """The latest queued receipt that reports messages as handled or failed.
 
         It is extended to cover the same sender's next message if that has the same flags and outcome.
         """
-        self._settled_key: object = None
         self._part: pb.Receipt | None = None
         """The most recently queued acknowledgement that covers only some of the messages in a batch.
 
@@ -232,17 +244,17 @@ class RequestBuffer:
         if self._received > MAX_UNACKNOWLEDGED or prompt:
             self.flush_receipts()
 
-    def received_part(self, parcel: pb.Parcel, sequence: int) -> None:
-        """Queue an acknowledgement for a single message of a batch.
+    def received_part(self, parcel: pb.Parcel, sequence: int, count: int) -> None:
+        """Queue an acknowledgement for a part of a batch: `count` messages, from the number `sequence` on.
 
         The sender must support such partial acknowledgements. Consecutive messages share one acknowledgement.
         """
         part = self._part
         if part is not None and self._part_parcel is parcel and part.first + part.count == sequence:
-            part.count += 1
+            part.count += count
             return
         part = receipt_for(parcel, pb.OUTCOME_RECEIVED)
-        part.first, part.count, part.part_of = sequence, 1, parcel.first
+        part.first, part.count, part.part_of = sequence, count, parcel.first
         self._part, self._part_parcel = part, parcel
         self.receipt(part)
 
@@ -251,32 +263,40 @@ class RequestBuffer:
         self._receipts.append(receipt)
         self.flush_receipts()
 
-    def settled(self, message: Message, failure: Failure | None, load: int = 0, part_of: int = 0) -> None:
+    def settled(
+        self, message: Message, failure: Failure | None, load: int = 0, part_of: int = 0, count: int = 1
+    ) -> None:
         """Queue an acknowledgement (receipt) that reports that a message was handled, or why it failed.
 
         Consecutive messages with the same outcome share one acknowledgement. `load` is the number of messages that the
         recipient, as a group member, has yet to handle. `part_of` is copied to the protobuf field `Receipt.part_of`.
+        The outcome applies to `count` consecutive messages of one batch, of which `message` is the first.
         """
-        head = message.head
-        outcome = pb.OUTCOME_SHUTDOWN if failure else pb.OUTCOME_HANDLED
+        head, run = message.head, self._settled
         if failure:
             # A later RECEIVED must not join an earlier one, and so overtake this receipt.
             self._runs.pop(head.incarnation, None)
             if failure.notice != OUTCOME_UNKNOWN:  # the sender counts those
-                self.count(failure.notice, 1)
-        key = head.incarnation, head.sender, head.recipient, head.flags, failure, part_of
-        last = self._receipts[-1] if self._receipts else None
-        if last and last is self._settled and key == self._settled_key and last.first + last.count == message.sequence:
-            last.count += 1
-            last.load = load
+                self.count(failure.notice, count)
+        if (
+            run
+            and run.end == message.sequence
+            and (run.head is head or _is_same_stream(run.head, head))
+            and run.failure == failure
+            and run.part_of == part_of
+            and self._receipts
+            and self._receipts[-1] is run.receipt
+        ):
+            run.end += count
+            run.receipt.count, run.receipt.load = run.end - run.first, load
             return
         receipt = pb.Receipt(
             sender=head.sender,
             recipient=head.recipient,
             incarnation=head.incarnation,
             first=message.sequence,
-            count=1,
-            outcome=outcome,
+            count=count,
+            outcome=pb.OUTCOME_SHUTDOWN if failure else pb.OUTCOME_HANDLED,
             flags=head.flags,
             load=load,
             part_of=part_of,
@@ -284,7 +304,7 @@ class RequestBuffer:
         )
         if failure:
             receipt.notice, receipt.extra = failure
-        self._settled, self._settled_key = receipt, key
+        self._settled = _SettledRun(receipt, head, failure, part_of, message.sequence, message.sequence + count)
         self.receipt(receipt)
 
     def flush_receipts(self) -> None:
@@ -395,6 +415,16 @@ class RequestBuffer:
             self._large = None  # Its outbox sends it again, after the earlier messages.
         self._holds.clear()
         self._tickets.clear()
+
+
+def _is_same_stream(one: Header, other: Header) -> bool:
+    """Return whether the messages of two batches can share a receipt."""
+    return (
+        one.incarnation == other.incarnation
+        and one.flags == other.flags
+        and one.sender == other.sender
+        and one.recipient == other.recipient
+    )
 
 
 def _take_some[T](items: list[T]) -> list[T]:

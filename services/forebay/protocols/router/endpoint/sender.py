@@ -1,7 +1,7 @@
 """`Sender`: the sending half of a named thread (message endpoint)."""
 
-from collections.abc import Callable
-from functools import partial
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.confirmations import Settle
@@ -13,7 +13,6 @@ from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
 from forebay.protocols.router.endpoint.recipients import Recipient, RecipientTable, SenderHost
 from forebay.protocols.router.endpoint.thread_state import STOPPED
 from forebay.protocols.router.endpoint.upstream import Upstream
-from forebay.protocols.router.events import Failure, undelivered
 from forebay.protocols.router.flags import (
     CONFIRM,
     MULTICAST,
@@ -22,16 +21,19 @@ from forebay.protocols.router.flags import (
     SENT_ONCE,
 )
 from forebay.protocols.router.message import Fields, Header, Marker, Message, check_fields
+from forebay.protocols.router.outbox import Outbox
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.util.misuse import not_bytes
 
 _new_tuple = tuple.__new__
 """Creates a named tuple directly. For a message ID (`Marker`), this takes half the time of the constructor."""
-TrackedSend = Callable[[str, bytes, Fields | None, Settle], Marker]
-"""The type of a function that sends one message and reports its outcome to a callback.
 
-Its arguments are the message's name, body and fields, and the callback. It returns the message's ID.
-"""
+
+class Run(NamedTuple):
+    """The IDs of consecutive messages that a thread has sent to one recipient."""
+
+    incarnation: int
+    sequences: range
 
 
 class Sender(OutcomeReporter):
@@ -53,14 +55,40 @@ class Sender(OutcomeReporter):
         self._recipients = RecipientTable(self, process, self._requests)
         self._burst = Burst()
 
-    def batch_sender(self, recipient: str, flags: int, ttl: int, *, balanced: bool, handled: bool) -> TrackedSend:
-        """Return a function that sends one message to `recipient` and reports its outcome to a callback.
+    def send_encoded(
+        self, address: str, messages: Iterable[bytes], settles: Iterator[Settle], flags: int, ttl: int, *, handled: bool
+    ) -> Run:
+        """Send serialized messages through the router, but stop after one that fills the send window. Internal.
 
-        The function can be called repeatedly, but only until the caller next awaits something. Internal.
+        The caller has checked the messages and their header. Each reports its outcome to the next of `settles`.
         """
-        if balanced:
-            return partial(self._balance_tracked, recipient, flags, ttl)
-        return partial(self._send_tracked, self._confirming_recipient(recipient, flags), flags, ttl, handled)
+        recipient = self._confirming_recipient(address, flags)
+        outbox = self._recipients.outbox(recipient)
+        self._check_overflow(outbox)
+        first, nbytes = outbox.next, 0
+        flags |= CONFIRM if handled or flags & MULTICAST else PROMPT_RECEIPT
+        handled = handled and not flags & MULTICAST
+        put, expect = outbox.put_encoded, outbox.confirmations.add
+        for encoded, settle in zip(messages, settles, strict=False):
+            expect(put(encoded, ttl, flags), settle, handled=handled)
+            nbytes += len(encoded)
+            if outbox.full:
+                break
+        self._posted(recipient, outbox, flags, nbytes)
+        return Run(outbox.incarnation, range(first, outbox.next))
+
+    def balance_encoded(
+        self, group: str, messages: Iterable[bytes], settles: Iterator[Settle], flags: int, ttl: int, *, name: str
+    ) -> Run:
+        """Like `send_encoded`, but each message goes to one member of a group. All are called `name`. Internal."""
+        balancer = self._recipients.balancer(group, name)
+        self._check_overflow(balancer)
+        first, nbytes = balancer.next, balancer.nbytes
+        balancer.put_encoded(messages, settles, ttl, flags)
+        if balancer.full:
+            self.gate.sent(balancer, max(0, balancer.nbytes - nbytes))
+            self.gate.pause(balancer)
+        return Run(balancer.incarnation, range(first, balancer.next))
 
     def _confirming_recipient(self, address: str, flags: int) -> Recipient:
         if flags & MULTICAST:
@@ -101,11 +129,6 @@ class Sender(OutcomeReporter):
         self._burst.end()
         to.target.push_confirmed(message, self, settle)
         return message.marker
-
-    def _balance_tracked(
-        self, group: str, flags: int, ttl: int, name: str, body: bytes, fields: Fields | None, settle: Settle
-    ) -> Marker:
-        return self._balance(self._recipients.balancer(group, name), body, fields, flags, ttl, 0, settle)
 
     def _emit(
         self,
@@ -161,15 +184,20 @@ class Sender(OutcomeReporter):
         if outbox.full:
             self._check_overflow(outbox)
         sequence = outbox.put(name, body, fields and check_fields(fields), ttl, int(flags), correlation, deadline)
+        if not outbox.queued or outbox.full or self.gate.paused:
+            self._posted(recipient, outbox, flags, len(body))
+        return _new_tuple(Marker, (self.address, outbox.incarnation, sequence))
+
+    def _posted(self, recipient: Recipient, outbox: Outbox, flags: int, nbytes: int) -> None:
+        """Have the messages that were just put into `outbox` transmitted, and apply flow control to them."""
         if not outbox.queued:
             recipient.used = self._process.now
             self._process.outgoing.ready(outbox)
         if self.gate.paused and not flags & REPLY:
-            self.gate.sent(recipient.address, len(body))
-            self.gate.sent(outbox, len(body))
+            self.gate.sent(recipient.address, nbytes)
+            self.gate.sent(outbox, nbytes)
         if outbox.full:
             self.gate.pause(outbox)
-        return _new_tuple(Marker, (self.address, outbox.incarnation, sequence))
 
     def _balance(
         self,
@@ -191,18 +219,14 @@ class Sender(OutcomeReporter):
             body = bytes(body)
         except TypeError:
             raise not_bytes("body", body) from None
-        self._check_overflow(balancer)
+        if balancer.full:
+            self._check_overflow(balancer)
         marker = _new_tuple(Marker, (self.address, balancer.incarnation, balancer.next))
-        settle = settle or partial(self._report_job, marker, balancer.recipient, flags)
         balancer.put(body, fields and check_fields(fields), ttl, int(flags), correlation, settle, deadline)
         if balancer.full:
             self.gate.sent(balancer, len(body))
             self.gate.pause(balancer)
         return marker
-
-    def _report_job(self, marker: Marker, group: str, flags: int, failure: Failure | None) -> None:
-        if failure:
-            self.dropped(undelivered(failure, marker, group), flags)
 
     def _check_overflow(self, window: SendWindow) -> None:
         limit = self._process.settings.max_bytes

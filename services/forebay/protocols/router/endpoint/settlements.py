@@ -1,18 +1,15 @@
 """Tracks the received messages that a Router thread must still acknowledge or reject to their senders."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
-from functools import partial
-from typing import TYPE_CHECKING, cast
 
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.confirmations import Settle
 from forebay.protocols.router.endpoint.member_load import MemberLoad
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.events import Failure
 from forebay.protocols.router.flags import CONFIRM
 from forebay.protocols.router.message import Message
-
-if TYPE_CHECKING:
-    from forebay.protocols.router.confirmations import Settle
 
 StreamId = tuple[str, int]
 """Identifies an ordered stream of messages by its sender's address and a number that the sender chose."""
@@ -51,6 +48,10 @@ class _OpenParcel:
     """
 
 
+type Settlement = Settle | _OpenParcel
+"""Where the outcome of a received message goes: to a callback in this process, or to the sender of a batch."""
+
+
 class Settlements:
     """Tracks the messages that an endpoint has received and must still acknowledge or reject.
 
@@ -62,7 +63,7 @@ class Settlements:
     def __init__(self, outgoing: RequestBuffer, member: MemberLoad, *, manual: bool) -> None:
         self.member = member
         self.manual = manual
-        self.open: dict[Message, Settle] = {}
+        self.open: dict[Message, Settlement] = {}
         self._outgoing = outgoing
         self._streams: dict[StreamId, dict[int, _OpenParcel]] = {}
 
@@ -83,34 +84,59 @@ class Settlements:
         if opened.group and not self.open:
             self.member.started()
         self._streams.setdefault((parcel.sender, parcel.incarnation), {})[parcel.first] = opened
-        for message in messages:
-            self.open[message] = partial(self._settled, opened, message)
+        self.open.update(dict.fromkeys(messages, opened))
 
     def settle(self, message: Message, failure: Failure | None = None) -> bool:
         """Tell the sender of a received message that it was handled or, with `failure`, that it was rejected.
 
         Return False if the message was not awaiting an acknowledgement.
         """
-        settle = self.open.pop(message, None)
-        if settle is not None:
-            settle(failure)
-        return settle is not None
+        settlement = self.open.pop(message, None)
+        if isinstance(settlement, _OpenParcel):
+            self._settled(settlement, message, 1, failure)
+        elif settlement is not None:
+            settlement(failure)
+        return settlement is not None
 
-    def _settled(self, opened: _OpenParcel, message: Message, failure: Failure | None) -> None:
+    def settle_all(self, messages: Iterable[Message]) -> None:
+        """Report messages as handled, like `settle`. Consecutive messages of one batch are reported together."""
+        run: tuple[_OpenParcel, Message] | None = None
+        end = 0
+        for message in messages:
+            settlement = self.open.get(message)
+            if run and (settlement is not run[0] or message.sequence != end):
+                self._settled(*run, end - run[1].sequence, None)
+                run = None
+            if isinstance(settlement, _OpenParcel):
+                del self.open[message]
+                run, end = run or (settlement, message), message.sequence + 1
+            elif settlement is not None:
+                self.settle(message)
+        if run:
+            self._settled(*run, end - run[1].sequence, None)
+
+    def _settled(self, opened: _OpenParcel, message: Message, count: int, failure: Failure | None) -> None:
+        """Report the outcome of `count` consecutive messages, from `message` on. A failure concerns only one."""
         if opened.group and message.head.flags & CONFIRM:
             self.member.finished()
-            self._outgoing.settled(message, failure, len(self.open))
+            self._outgoing.settled(message, failure, len(self.open), 0, count)
         elif message.head.flags & CONFIRM:
-            self._outgoing.settled(message, failure, 0, opened.envelope.first if opened.is_divided else 0)
+            self._outgoing.settled(message, failure, 0, opened.envelope.first if opened.is_divided else 0, count)
         elif failure and opened.reports_parts:
             self._outgoing.settled(message, failure, part_of=opened.envelope.first)
         elif failure:
             opened.failures.append((message, failure))
-        elif opened.reports_parts and len(opened.unsettled) > 1:
-            self._outgoing.received_part(opened.envelope, message.sequence)
-        opened.unsettled.discard(message.sequence)
-        if opened.unsettled:
-            return
+        elif opened.reports_parts and len(opened.unsettled) > count:
+            self._outgoing.received_part(opened.envelope, message.sequence, count)
+        if count == 1:
+            opened.unsettled.discard(message.sequence)
+        else:
+            opened.unsettled.difference_update(range(message.sequence, message.sequence + count))
+        if not opened.unsettled:
+            self._close(opened)
+
+    def _close(self, opened: _OpenParcel) -> None:
+        """Forget a batch whose messages are all settled, and report what its sender has not been told yet."""
         envelope = opened.envelope
         key = envelope.sender, envelope.incarnation
         parcels = self._streams.get(key, {})
@@ -175,10 +201,8 @@ class Settlements:
             opened.is_divided = opened.reports_parts
 
     def _parcel_of(self, message: Message) -> _OpenParcel | None:
-        # An index of its own would cost something for every message.
-        settle = self.open.get(message)
-        is_remote = isinstance(settle, partial) and settle.func == self._settled
-        return cast("partial[None]", settle).args[0] if is_remote else None
+        settlement = self.open.get(message)
+        return settlement if isinstance(settlement, _OpenParcel) else None
 
     def withholds(self, parcel: pb.Parcel) -> bool:
         """Return whether the sender of a batch must not be sent an acknowledgement yet.
