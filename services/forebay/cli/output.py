@@ -8,7 +8,9 @@ from google.protobuf.duration_pb2 import Duration
 from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
 from rich.cells import cell_len
-from rich.console import Console, Group
+from rich.console import Console, ConsoleOptions, Group, RenderResult
+from rich.measure import Measurement
+from rich.segment import Segment
 from rich.table import Table
 from rich.text import Text
 
@@ -34,6 +36,29 @@ class PlainConsole(Console):
         """Convert a string, such as a table cell, to escaped text."""
         return super().render_str(printable_text(text), **options)
 
+    def print(self, *objects: Any, crop: bool = False, **options: Any) -> None:
+        """Print like Rich, but by default do not cut off a line that is wider than the terminal."""
+        super().print(*objects, crop=crop, **options)
+
+
+class _Table(Table):
+    """A table of strings that looks like the output of `print_listing` if it is long."""
+
+    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
+        if self.row_count > MAX_WRAPPED_ROWS:
+            return [Segment(f"{line}\n") for line in self._lines()]
+        return super().__rich_console__(console, options)
+
+    def __rich_measure__(self, console: Console, options: ConsoleOptions) -> Measurement:
+        if self.row_count > MAX_WRAPPED_ROWS:
+            width = max(map(cell_len, self._lines()))
+            return Measurement(width, width)
+        return super().__rich_measure__(console, options)
+
+    def _lines(self) -> list[str]:
+        columns = [f"{'>' if column.justify == 'right' else ''}{column.header}" for column in self.columns]
+        return _listing_lines(columns, zip(*(column.cells for column in self.columns), strict=True))
+
 
 def print_json(value: Any) -> None:
     """Print a value as indented JSON."""
@@ -47,7 +72,7 @@ def print_json_line(value: Any) -> None:
 
 def make_table(columns: Sequence[str]) -> Table:
     """Return an empty table. A column whose name starts with `>` is right-aligned."""
-    table = Table(box=None, padding=(0, 1, 0, 0), header_style="bold underline")
+    table = _Table(box=None, padding=(0, 1, 0, 0), header_style="bold underline")
     for column in columns:
         number = column.startswith(">")
         table.add_column(column.removeprefix(">"), justify="right" if number else "left", no_wrap=number)
@@ -55,13 +80,7 @@ def make_table(columns: Sequence[str]) -> Table:
 
 
 def print_table(title: str, columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Print a table, wrapping cells that are too wide for the terminal. A long table is printed as a listing."""
-    rows = list(rows)
-    if len(rows) > MAX_WRAPPED_ROWS:
-        if title:
-            echo(title)
-        print_listing(columns, rows)
-        return
+    """Print a table, wrapping cells that are too wide for the terminal."""
     table = make_table(columns)
     for row in rows:
         table.add_row(*(printable_line(str(cell)) for cell in row))
@@ -74,6 +93,10 @@ def print_listing(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> N
 
     Cells are printed in full, so that users can copy names from them.
     """
+    echo("\n".join(_listing_lines(columns, rows)))
+
+
+def _listing_lines(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> list[str]:
     lines = [[column.removeprefix(">") for column in columns]]
     lines += [[printable_line(str(cell)) for cell in row] for row in rows]
     for index, column in enumerate(columns):
@@ -82,7 +105,7 @@ def print_listing(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> N
         for line, width in zip(lines, widths, strict=True):
             padding = " " * (column_width - width)
             line[index] = padding + line[index] if column.startswith(">") else line[index] + padding
-    echo("\n".join(" ".join(line).rstrip() for line in lines))
+    return [" ".join(line).rstrip() for line in lines]
 
 
 def stdout() -> Console:
