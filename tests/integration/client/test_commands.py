@@ -84,9 +84,9 @@ async def test_replay_stops_at_an_unrouted_message_without_using_up_its_delivery
 
 @pytest.fixture
 def orders(broker):
-    """Declare the queue `orders`, and its dead-letter queue `letters`, which allows one delivery."""
+    """Declare the queue `orders`, and its dead-letter queue `letters`, which has a delivery limit."""
     broker.declare_exchange("shop", "topic")
-    broker.declare_queue("letters", arguments={"x-queue-type": "quorum", "x-delivery-limit": 0})
+    broker.declare_queue("letters", arguments={"x-queue-type": "quorum", "x-delivery-limit": 2})
     broker.declare_queue("orders", arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "letters"})
     broker.bind("shop", "orders", "#")
     yield
