@@ -171,7 +171,10 @@ def read_text(path: Path) -> str:
     with path.open("rb") as file:
         data = file.read(MAX_FILE_BYTES + 1)
     if len(data) > MAX_FILE_BYTES:
-        raise InputError(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB", "Specify a configuration file.")
+        remedy = "Specify a configuration file."
+        if decode_text(data[:1024], errors="replace").lstrip().startswith("{"):
+            remedy = "Read larger definitions from the running broker: forebay migrate rabbitmq URL --to DIRECTORY"
+        raise InputError(f"{path} is larger than {MAX_FILE_BYTES >> 20} MiB", remedy)
     # Files from old servers may have comments in other encodings, which do no harm.
     text = decode_text(data, errors="surrogateescape")
     for pattern, problem in WRONG_KINDS.items():

@@ -90,3 +90,13 @@ def test_import_reads_files_whose_comments_are_not_utf8(files, tmp_path, capsys)
     files[0].write_bytes(b"# \xe9\npeer p { mystery: 1 }")
     import_files(files, tmp_path / "to", "inn", Output.TABLE)
     assert "mystery" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("start", "remedy"), [(' {"queues": [', "forebay migrate rabbitmq URL"), ("log", "Specify a configuration file")]
+)
+def test_the_remedy_for_too_large_a_file_depends_on_its_kind(tmp_path, start, remedy):
+    (tmp_path / "large").write_text(start + " " * (16 << 20))
+    with pytest.raises(InputError, match="larger than 16 MiB") as raised:
+        import_files([tmp_path / "large"], tmp_path / "to", "", Output.TABLE)
+    assert remedy in raised.value.remedy
