@@ -149,7 +149,7 @@ def row(value: Value, schema: dict[str, Any]) -> str:
 def bounds(schema: dict[str, Any]) -> str:
     """Describe the type or the allowed values."""
     if "enum" in schema:
-        return ", ".join(f"`{each}`" for each in schema["enum"] if each != "")
+        return ", ".join(f"`{'null' if each is None else each}`" for each in schema["enum"] if each != "")
     if schema["type"] == "boolean":
         return "`true`, `false`"
     if isinstance(schema["type"], list):

@@ -92,7 +92,7 @@ class KindPage(NamedTuple):
 
 
 PAGES = {
-    "Store": KindPage("store/index.md", "storage memory mirrors minInSyncReplicas listeners clients"),
+    "Store": KindPage("store/index.md", "storage memory mirrors minInSyncReplicas listeners"),
     "StoreQueue": KindPage(
         "store/queues.md", "bindings ttl maxLength maxLengthBytes overflow deadLetter deliveryLimit"
     ),
@@ -100,13 +100,13 @@ PAGES = {
     "StoreUser": KindPage("store/users.md", "username passwordFrom permissions"),
     "StorePolicy": KindPage("store/policies.md", "applyTo virtualHost priority ttl maxLength overflow deadLetter"),
     "StoreImport": KindPage("store/migration.md", "virtualHost exchanges queues bindings"),
-    "Outfeed": KindPage("outfeed/index.md", "pathIdentity storage listeners clients"),
+    "Outfeed": KindPage("outfeed/index.md", "pathIdentity storage listeners"),
     "Peerfeed": KindPage("outfeed/peers.md", "hosts target port pathIdentity groups maxSize auth tls pause backlog"),
     "Announcer": KindPage("announcer/index.md", "externalService spillRef memory listeners torrents"),
     "Forwarder": KindPage("announcer/index.md#add-upstream-trackers", "externalIp timeout pause"),
-    "Router": KindPage("router/index.md", "domain replicas peers spillRef queues memory clients"),
+    "Router": KindPage("router/index.md", "domain replicas peers spillRef queues memory"),
     "RouterLink": KindPage("router/operations.md#connect-two-domains", "transport cost suspended"),
-    "ConduitNode": KindPage("conduit/index.md", "peers externalService spillRef authentication listeners clients"),
+    "ConduitNode": KindPage("conduit/index.md", "peers externalService spillRef authentication listeners"),
     "Shovel": KindPage("shovel.md", "deadLetter pause"),
     "Spill": KindPage("operations/redis.md", "managed url urlFrom"),
     "Compaction": KindPage("operations/compaction.md", "schedule threshold engine output objectStorage archive"),

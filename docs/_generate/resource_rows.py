@@ -43,7 +43,7 @@ def without_repeated_objects(rows: Iterable[Row]) -> Iterator[Row]:
         if row.path in omitted:
             continue
         own = members(row, all_rows)
-        repeats = {path: repeated(own, other) for path, other in earlier.items()}
+        repeats = {path: repeated(own, outside(row, other)) for path, other in earlier.items()}
         original = max(repeats, key=lambda path: len(repeats[path]), default="")
         names = repeats.get(original, set())
         earlier[row.path] = own
@@ -52,13 +52,20 @@ def without_repeated_objects(rows: Iterable[Row]) -> Iterator[Row]:
             continue
         omitted |= {own[name].path for name in names}
         rest = "" if names == own.keys() else ", with the following additions or changes"
-        yield row._replace(description=f"{row.description} Has the fields of {original}{rest}.")
+        other = " other" if row in earlier[original].values() else ""
+        yield row._replace(description=f"{row.description} Has the{other} fields of {original}{rest}.")
 
 
 def members(parent: Row, rows: list[Row]) -> dict[str, Row]:
     """Return the rows of an object's fields at any depth, by their relative paths."""
     prefix = f"{parent.path.removesuffix('`')}."
     return {row.path.removeprefix(prefix).removesuffix("`"): row for row in rows if row.path.startswith(prefix)}
+
+
+def outside(nested: Row, fields: dict[str, Row]) -> dict[str, Row]:
+    """Return an object's fields without one of them and its members, so that it can repeat its own parent."""
+    prefix = f"{nested.path.removesuffix('`')}."
+    return {name: row for name, row in fields.items() if row != nested and not row.path.startswith(prefix)}
 
 
 def repeated(own: dict[str, Row], other: dict[str, Row]) -> set[str]:
