@@ -1,4 +1,4 @@
-"""The tests that the pages for contributors name."""
+"""The tests that the pages for contributors, and the registers in `tests`, name."""
 
 import re
 from itertools import chain
@@ -15,7 +15,7 @@ def exists(path, name):
 
 
 def test_each_named_test_exists():
-    pages = (CHECKOUT / "docs/contributing").glob("*.md")
+    pages = [*(CHECKOUT / "docs/contributing").glob("*.md"), TESTS / "guarantees.md", TESTS / "overrides.md"]
     named = [(page.name, *each) for page in pages for each in NAMED_TEST.findall(page.read_text())]
     assert named
     assert [(page, path, name) for page, path, name in named if not exists(path, name)] == []

@@ -220,7 +220,7 @@ def test_rows_that_the_owner_inserts_are_kept(spark, table):
 
 def erase(table):
     """Run the manual's recipe."""
-    page = (CHECKOUT / "docs" / "store" / "archive.md").read_text()
+    page = (CHECKOUT / "docs" / "store" / "erasure.md").read_text()
     recipe = re.search(r'```python title="erase.py"\n(.*?)```', page, re.DOTALL)[1]
     exec(recipe.replace("lake/shop", str(table.path)), {})  # noqa: S102
 

@@ -8,7 +8,7 @@ from support.peers.valkey import Valkey
 
 async def documented_user(valkey: Valkey, name: str) -> str:
     """Create a user with the manual's rules for a "service" or a "job", and return its URL."""
-    page = (CHECKOUT / "docs/operations/redis.md").read_text()
+    page = (CHECKOUT / "docs/reference/redis.md").read_text()
     service, job = re.findall(r"^~forebay:[^`]*", page, re.MULTILINE)
     rules = {"service": service, "job": job}[name]
     await valkey.command("ACL", "SETUSER", name, "on", ">secret", "resetkeys", "-@all", *rules.split())

@@ -148,7 +148,7 @@ def check_maintenance(spark, table):
     (failure,) = archive(7).failures
     assert f"RESTORE of version {version} has removed 2 archived messages" in failure, failure
     assert stored_ids() == [0, 1, 2, 3, 7]
-    manual = (CHECKOUT / "docs/store/archive.md").read_text()
+    manual = (CHECKOUT / "docs/reference/tables.md").read_text()
     remedy = re.search(r"INSERT INTO.*?(?=```)", manual, re.DOTALL)[0]
     spark.sql(remedy.replace("delta.`s3a://lake/shop`", name).replace("AS OF 41", f"AS OF {version - 1}"))
     assert stored_ids() == [0, 1, 2, 3, 4, 6, 7]

@@ -17,7 +17,7 @@ LETTERS = "<>BCFGHINOPQSTUW"
 
 
 def documented_names():
-    tables = (DOCS / "outfeed/inn.md").read_text().partition("## Equivalent settings")[2]
+    tables = (DOCS / "reference/inn.md").read_text().partition("## Equivalent settings")[2]
     return set(re.findall(r"`(\S+)`", " ".join(re.findall(r"(?m)^\| (.+?) \|", tables))))
 
 
