@@ -14,6 +14,8 @@ from forebay.util.qualified_names import split
 
 RECORD_BYTES, WORD_BYTES = 2000, 400
 """Estimated bytes of memory for one exchange or binding, and extra bytes for each dot in a binding key."""
+ARGUMENT_BYTES = 1000
+"""Estimated bytes for each argument of a binding after the second, which a headers exchange puts in its index."""
 
 
 class ConfiguredExchange(NamedTuple):
@@ -183,4 +185,5 @@ class Exchanges:
 
 
 def _size(binding: Binding) -> int:
-    return RECORD_BYTES + WORD_BYTES * binding.key.count(".") + 10 * len(binding.arguments)
+    arguments_bytes = 10 * len(binding.arguments) + ARGUMENT_BYTES * max(0, binding.arguments.count(",") - 1)
+    return RECORD_BYTES + WORD_BYTES * binding.key.count(".") + arguments_bytes

@@ -1,15 +1,14 @@
 """Defines exchanges and bindings, and how each exchange type matches messages against its bindings. No I/O."""
 
-import json
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Container, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.amqp_codec.fields import header_text
 from forebay.store.amqp_codec.properties import Properties
 from forebay.store.queueing.publishing.consistent_hash import HashRings, weight_of
+from forebay.store.queueing.publishing.header_index import HeaderIndex
 from forebay.store.queueing.publishing.routing import RoutingTable
 
 MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
@@ -42,43 +41,6 @@ class Binding(NamedTuple):
     to_exchange: bool = False
     arguments: str = ""
     """The binding's arguments as a JSON object with sorted keys, or empty."""
-
-
-class _HeaderTest(NamedTuple):
-    any_suffices: bool
-    wanted: dict[str, str | None]
-    """The headers that a message must match, as a map from header name to expected text.
-
-    None accepts any value, as long as the header is present.
-    """
-    typed: dict[str, Any]
-    """The header values that the binding requires, with their original types rather than as text.
-
-    They are compared with the typed headers of AMQP messages.
-    """
-
-    @classmethod
-    def of(cls, binding: Binding) -> _HeaderTest:
-        arguments = json.loads(binding.arguments or "{}")
-        mode = str(arguments.pop("x-match", "all"))
-        wanted = {
-            name: None if value is None else header_text(value)
-            for name, value in arguments.items()
-            if mode.endswith("with-x") or not name.startswith("x-")
-        }
-        return cls(mode.startswith("any"), wanted, {name: arguments[name] for name in wanted})
-
-    def passes(self, headers: Mapping[str, str]) -> bool:
-        results = (name in headers and value in (None, headers[name]) for name, value in self.wanted.items())
-        return any(results) if self.any_suffices else all(results)
-
-    def passes_typed(self, headers: Mapping[str, Any]) -> bool:
-        results = (name in headers and _is_wanted(headers[name], value) for name, value in self.typed.items())
-        return any(results) if self.any_suffices else all(results)
-
-
-def _is_wanted(value: object, wanted: object) -> bool:
-    return wanted is None or (value == wanted and isinstance(value, bool) == isinstance(wanted, bool))
 
 
 class Matcher(ABC):
@@ -155,28 +117,26 @@ class _TopicMatcher(Matcher):
 class _HeadersMatcher(Matcher):
     reads_message = True
 
-    def __init__(self, configured: Container[Binding]) -> None:
+    def __init__(self, configured: Collection[Binding]) -> None:
         self._configured = configured
-        self._tests: dict[Binding, _HeaderTest] = {}
+        self._index: HeaderIndex[Binding] = HeaderIndex()
 
     def add(self, binding: Binding) -> None:
-        self._tests[binding] = _HeaderTest.of(binding)
+        self._index.add(binding, binding.arguments)
 
     def remove(self, binding: Binding) -> None:
-        del self._tests[binding]
+        self._index.remove(binding, binding.arguments)
 
     def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
+        index, configured = self._index, self._configured
         # Only AMQP messages and the bindings of clients have types. All others are compared as text.
-        typed = Properties.decode(message.amqp_properties).headers() if message.amqp_properties else None
-        return [
-            binding
-            for binding, test in self._tests.items()
-            if (
-                test.passes(message.headers)
-                if typed is None or binding in self._configured
-                else test.passes_typed(typed)
-            )
-        ]
+        if not message.amqp_properties:
+            return index.in_order(index.match_text(message.headers))
+        found = index.match_typed(Properties.decode(message.amqp_properties).headers())
+        if configured:
+            found = {binding for binding in found if binding not in configured}
+            found.update(binding for binding in index.match_text(message.headers) if binding in configured)
+        return index.in_order(found)
 
 
 class _HashMatcher(Matcher):
@@ -207,7 +167,7 @@ def _name_and_weight(binding: Binding) -> tuple[str, int]:
     return f"{binding.to_exchange:d}{binding.destination}", weight_of(binding.key) or 1
 
 
-TYPES: dict[str, Callable[[ExchangeSpec, Container[Binding]], Matcher]] = {
+TYPES: dict[str, Callable[[ExchangeSpec, Collection[Binding]], Matcher]] = {
     "direct": lambda *_: _DirectMatcher(),
     "fanout": lambda *_: _FanoutMatcher(),
     "topic": lambda *_: _TopicMatcher(),
