@@ -1,12 +1,13 @@
 """Routes: exact addresses and patterns, against a plain matcher."""
 
+import random
 import re
 
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.store.queueing.publishing import topology
+from forebay.store.queueing.publishing import routing, topology
 from forebay.store.queueing.publishing.routing import RoutingTable
 
 WORDS = st.sampled_from(["a", "b", "*", "#"])
@@ -65,3 +66,27 @@ def test_removed_patterns_no_longer_match_and_leave_no_nodes(patterns, address):
         routes.remove(patterns[0], patterns.pop(0))
         assert list(routes.queues(address)) == [each for each in patterns if matches(each, address)]
     assert routes._root.children == {}
+
+
+@pytest.mark.parametrize("step", [1, 3, routing.WORDS_PER_STEP])
+def test_result_does_not_depend_on_how_many_words_are_matched_together(step, monkeypatch):
+    monkeypatch.setattr(routing, "WORDS_PER_STEP", step)
+    source = random.Random(step)
+
+    def words(choices, longest):
+        return ".".join(source.choices(choices, k=source.randint(1, longest)))
+
+    patterns = list(dict.fromkeys(words("ab*#", 6) for _ in range(150)))
+    routes = RoutingTable()
+    routes.bind({pattern: [pattern] for pattern in patterns})
+    for address in (words("aaabbbc*#", 9) for _ in range(100)):
+        assert list(routes.queues(address)) == [each for each in patterns if matches(each, address)]
+
+
+def test_each_node_is_visited_once_however_many_words_can_lead_to_it(monkeypatch):
+    routes, visits = RoutingTable(), []
+    routes.bind({"q": ["#." + ".".join("a" * 50)]})
+    children = routing._Node.children
+    monkeypatch.setattr(routing._Node, "children", property(lambda node: visits.append(node) or children.__get__(node)))
+    assert routes.queues(".".join("a" * 2 * routing.WORDS_PER_STEP)) == ("q",)
+    assert len(visits) <= 2 * len(set(visits))
