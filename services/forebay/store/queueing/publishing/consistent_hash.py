@@ -5,7 +5,8 @@ order in which the members joined.
 """
 
 from array import array
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable
 from hashlib import blake2b, shake_128
 from math import inf
 from struct import Struct
@@ -19,6 +20,7 @@ Looking up several positions evens out the distribution, so each member needs on
 """
 _CIRCUMFERENCE = 1 << 64
 MAX_WEIGHT_DIGITS = 9
+MAX_BLOCK_POINTS = 2048
 
 
 def weight_of(key: str) -> int:
@@ -29,6 +31,65 @@ def weight_of(key: str) -> int:
     return int(key) if key.isascii() and key.isdigit() and len(key) <= MAX_WEIGHT_DIGITS else 0
 
 
+class _Ring[T]:
+    """The points of weighted members in ascending order. They are kept in blocks, so that a change moves only a few."""
+
+    def __init__(self) -> None:
+        self._blocks: list[tuple[array[int], list[tuple[T, int]]]] = [(array("Q"), [])]
+        """The points of each block, and the member and weight of each point."""
+        self._borders: list[int] = []
+        """Between any two blocks, a number that is at least each earlier point, and at most each later one."""
+
+    def __bool__(self) -> bool:
+        return bool(self._blocks)
+
+    def add(self, point: int, member: tuple[T, int]) -> None:
+        block = bisect_left(self._borders, point)
+        points, members = self._blocks[block]
+        at = bisect_left(points, point)
+        points.insert(at, point)
+        members.insert(at, member)
+        if len(points) > MAX_BLOCK_POINTS:
+            half = len(points) // 2
+            self._blocks[block : block + 1] = (points[:half], members[:half]), (points[half:], members[half:])
+            self._borders.insert(block, points[half])
+
+    def remove(self, point: int, member: tuple[T, int]) -> None:
+        # Members with the same name have equal points, which can span several blocks.
+        for block in range(bisect_left(self._borders, point), len(self._blocks)):
+            points, members = self._blocks[block]
+            for at in range(bisect_left(points, point), bisect_right(points, point)):
+                if members[at] == member:
+                    del points[at], members[at]
+                    if not points:
+                        border = max(block - 1, 0)
+                        del self._blocks[block], self._borders[border : border + 1]
+                    return
+
+    def nearest(self, probes: Iterable[int], max_weight: int, least: float) -> tuple[float, T] | None:
+        """Return the smallest weighted distance from a probe to a later point, with its member, if it is below `least`.
+
+        No member's weight may exceed `max_weight`.
+        """
+        found, blocks = None, self._blocks
+        for probe in probes:
+            block = bisect_left(self._borders, probe)
+            points, members = blocks[block]
+            at, previous = bisect_left(points, probe), 0
+            while True:
+                if at == len(points):
+                    at, block = 0, (block + 1) % len(blocks)
+                    points, members = blocks[block]
+                distance = (points[at] - probe) % _CIRCUMFERENCE
+                if distance / max_weight >= least or distance < previous:  # The latter means a full circle.
+                    break
+                member, weight = members[at]
+                if distance / weight < least:
+                    found = least, _ = distance / weight, member
+                at, previous = at + 1, distance
+        return found
+
+
 class HashRings[T]:
     """Assigns each value to one of several weighted members, using consistent hashing.
 
@@ -37,10 +98,10 @@ class HashRings[T]:
     """
 
     def __init__(self) -> None:
-        self._rings: dict[int, tuple[array[int], list[T]]] = {}
-        """One hash ring for each distinct member weight.
+        self._rings: dict[int, _Ring[T]] = {}
+        """The rings by the bit length of their members' weights.
 
-        A ring is a pair: its points in ascending order, and the member that owns each point.
+        The weights in one ring differ by less than a factor of two, so a search ends after a few points.
         """
 
     def add(self, member: T, name: str, weight: int) -> None:
@@ -48,32 +109,25 @@ class HashRings[T]:
 
         Members with the same name get the same points, so only the one with the highest weight is assigned values.
         """
-        points, members = self._rings.setdefault(weight, (array("Q"), []))
+        ring, weighted = self._rings.setdefault(weight.bit_length(), _Ring()), (member, weight)
         for point in _points(name):
-            at = bisect_left(points, point)
-            points.insert(at, point)
-            members.insert(at, member)
+            ring.add(point, weighted)
 
     def remove(self, member: T, name: str, weight: int) -> None:
         """Remove a member that was added with this name and weight."""
-        points, members = self._rings[weight]
+        ring = self._rings[weight.bit_length()]
         for point in _points(name):
-            at = members.index(member, bisect_left(points, point))
-            del points[at], members[at]
-        if not members:
-            del self._rings[weight]
+            ring.remove(point, (member, weight))
+        if not ring:
+            del self._rings[weight.bit_length()]
 
     def owner(self, value: bytes) -> T | None:
         """Return the ring member to which consistent hashing assigns `value`, or None if there are no members."""
         probes = _PROBES.unpack(blake2b(value).digest())
         least = inf
         owner = None
-        for weight, (points, members) in self._rings.items():
-            for probe in probes:
-                at = bisect_left(points, probe) % len(points)
-                if (distance := (points[at] - probe) % _CIRCUMFERENCE / weight) < least:
-                    least = distance
-                    owner = members[at]
+        for bits, ring in self._rings.items():
+            least, owner = ring.nearest(probes, (1 << bits) - 1, least) or (least, owner)
         return owner
 
 
