@@ -163,9 +163,21 @@ class Session:
         """
         if is_set_aside_queue(name):
             return self._set_aside_queue(name)
+        if split(name)[1] == DELAYED and not self.broker.has_queue(name):
+            return self._delayed_queue(name)
+        return self.queue(name) if self.principal.restricted else self.broker.queue(name)
+
+    def _delayed_queue(self, name: str) -> Queue:
+        shared = f"all virtual hosts share the queue {DELAYED}"
         if self.principal.restricted:
-            return self.queue(name)
-        return (name == DELAYED and self.broker.delayed.process) or self.broker.queue(name)
+            problem = f"user '{self.principal.name}' has no access to delayed messages, because {shared}"
+            remedy = "call without a StoreUser's login, in the virtual host /"
+            raise PermissionDeniedError(f"{problem}: {remedy}", reason="ACCESS_DENIED")
+        if name != DELAYED:
+            raise NotFoundError(f"queue {name:.600} does not exist, because {shared}: read it in the virtual host /")
+        if not self.broker.delayed.process:
+            raise NotFoundError(f"queue {DELAYED} does not exist yet: it is created for the first delayed message")
+        return self.broker.delayed.process
 
     def _guard_refused(self, queue: str) -> None:
         """Require full access to the queue of refused MQTT messages, which come from any device and have any topic."""
