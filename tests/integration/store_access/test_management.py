@@ -1,8 +1,12 @@
 """The management routes, as KEDA and Flower request them."""
 
 import asyncio
+import json
 import platform
 import re
+import time
+from contextlib import closing
+from http.client import HTTPConnection
 from itertools import islice
 
 import aiohttp
@@ -239,3 +243,24 @@ async def test_connection_has_the_platform_of_its_client(store):
         _, connections = await get(store, "connections")
     (properties,) = (each["client_properties"] for each in connections if each["protocol"] == "AMQP 0-9-1")
     assert properties["platform"] == f"Python {platform.python_version()}"
+
+
+async def test_client_that_reads_only_after_sending_a_huge_body_gets_a_status(store):
+    def send(method, path, pause):
+        with closing(HTTPConnection("127.0.0.1", store.listen("management"), timeout=30)) as connection:
+            body = bytes(20_000_000)
+            connection.putrequest(method, f"/api/{path}")
+            connection.putheader("Authorization", "Basic Z3Vlc3Q6Z3Vlc3Q=")
+            connection.putheader("Content-Length", str(len(body)))
+            connection.endheaders()
+            time.sleep(pause)  # A route that needs no body answers meanwhile.
+            connection.send(body)
+            response = connection.getresponse()
+            return response.status, json.load(response)["reason"]
+
+    too_large = 400, "expected an HTTP request of at most 32768 bytes"
+    assert await asyncio.to_thread(send, "PUT", "queues/%2F/new", 0) == too_large
+    assert await asyncio.to_thread(send, "PUT", "queues/%2F/new", 0.1) == too_large
+    assert (await asyncio.to_thread(send, "POST", "definitions", 0.1))[0] in (400, 405)
+    assert (await get(store, "queues/%2F/new"))[0] == 404
+    assert "Traceback" not in store.log_text()

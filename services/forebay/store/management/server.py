@@ -5,6 +5,7 @@ It authenticates requests, enforces limits, calls the route handlers and reports
 
 import asyncio
 import json
+import time
 from base64 import b64decode
 from collections.abc import Sequence
 from contextlib import suppress
@@ -32,6 +33,8 @@ from forebay.store.management.routes import Json, Reply, Request, Route
 MAX_LINE_BYTES = 8192
 MAX_REQUEST_BYTES = 32 << 10
 CLOSE_SECONDS = 1.0
+DISCARD_SECONDS = 5.0
+"""Time that a client has to finish sending a request that is too large, so that it can read the refusal."""
 START_PAGE = """<!DOCTYPE html>
 <html lang="en">
 <title>Forebay</title>
@@ -93,11 +96,14 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
             access_log=None,  # type: ignore[arg-type]  # documented, but not annotated
             max_line_size=MAX_LINE_BYTES,
             max_field_size=MAX_LINE_BYTES,
-            lingering_time=0,
+            lingering_time=CLOSE_SECONDS,
             auto_decompress=False,
         )
         self.client = client
+        self.has_answered = False
         self._received_bytes = 0
+        self._discard_until = 0.0
+        """The monotonic time until which the rest of an oversized request is read and discarded, or 0."""
         self._output: asyncio.Transport
         """The connection's transport.
 
@@ -110,18 +116,26 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
         super().connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
-        """Pass received bytes to the HTTP parser, or end the connection if the request is too large."""
-        self._received_bytes += len(data)
-        if self._received_bytes <= MAX_REQUEST_BYTES:
+        """Pass received bytes to the HTTP parser. Refuse a request that is too large, and discard the rest of it."""
+        if self._discard_until:
+            return
+        if self._received_bytes + len(data) <= MAX_REQUEST_BYTES:
+            self._received_bytes += len(data)
             super().data_received(data)
-        else:
-            error = errors.InvalidArgumentError(f"expected an HTTP request of at most {MAX_REQUEST_BYTES} bytes")
-            self.client.refused(error.reason, error.message)
-            self.end(error)
+            return
+        error = errors.InvalidArgumentError(f"expected an HTTP request of at most {MAX_REQUEST_BYTES} bytes")
+        self.client.refused(error.reason, error.message)
+        # Most clients read only after they have sent everything, and closing with unread input would reset them.
+        self._discard_until = time.monotonic() + DISCARD_SECONDS
+        self.transport = None  # aiohttp must neither write to it nor close it.
+        self.end(error)
+        if self._output.can_write_eof():
+            self._output.write_eof()
 
     def eof_received(self) -> bool:  # type: ignore[override]
         """Return whether to keep the connection open after the client has half-closed it, to send the response."""
-        return self._received_bytes > 0 and self._output.can_write_eof()  # TLS has no half-close.
+        expects_response = self._received_bytes > 0 and not self._discard_until
+        return expects_response and self._output.can_write_eof()  # TLS has no half-close.
 
     def connection_lost(self, exc: BaseException | None) -> None:
         """Handle the end of the connection."""
@@ -139,14 +153,17 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
         return _refuse(request, _malformed())
 
     def tick(self, now: float) -> None:
-        """Do nothing: HTTP has no heartbeats."""
+        """Close the connection if its client is still sending a request that was refused as too large."""
+        if 0 < self._discard_until < now:
+            self._output.close()
 
     def end(self, error: errors.ServiceError) -> None:
         """Send `error` as an HTTP response, and close the connection.
 
         The response is written directly, because aiohttp can answer only a complete request. See `ClientProtocol`.
         """
-        if not self._output.is_closing():
+        if not (self.has_answered or self._output.is_closing()):
+            self.has_answered = True
             status, value = _describe(error)
             head = f"HTTP/1.0 {status.value} {status.phrase}\r\nContent-Type: application/json\r\n\r\n"
             self._output.write((head + json.dumps(value)).encode())
@@ -259,6 +276,7 @@ async def _report_errors(request: web.Request, handler: Handler) -> web.StreamRe
 
 async def _close_after(request: web.Request, response: web.StreamResponse) -> None:
     """Close the connection after every response, including those that aiohttp itself creates."""
+    cast("ManagementConnection", request.protocol).has_answered = True
     response.force_close()
 
 
