@@ -278,14 +278,16 @@ class Channel:
         The messages and acknowledgements are committed atomically where the queues support that. Otherwise, the
         acknowledgements are applied after the messages have been stored.
         """
-        transaction = self._end_transaction()
+        messages = self.transaction.messages if self.transaction else []
+        routes = await self.publishing.route_all([envelope for envelope, _ in messages])
+        transaction = self._end_transaction()  # It fails if the channel has closed meanwhile.
         for subscription in _subscriptions(transaction.settlements):
             subscription.check()
         self.publishing.refusal = None
         later = transaction.settlements
         with self._broker.publisher.in_one_move() as move:
-            for envelope, body in transaction.messages:
-                self.publishing.publish(envelope, [body])
+            for (envelope, body), targets in zip(messages, routes, strict=True):
+                self.publishing.publish(envelope, [body], targets)
             self._broker.publisher.flush()
             if move.atomic:
                 acknowledged = (item for deliveries, how in later if how == pb.DISPOSITION_ACK for item in deliveries)

@@ -21,6 +21,7 @@ from forebay.store.amqp_codec.frames import FRAME, METHOD, Method
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES, ChannelStatus, Client, ClientProtocol
 from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.util.turns import Turn
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -135,13 +136,14 @@ class AmqpConnection(ClientProtocol):
     def _handle_frames(self, data: bytes) -> int:
         """Handle the complete frames at the start of `data`, and return the number of bytes consumed.
 
-        Handling stops early if a frame has to wait, or if the connection is closing.
+        Handling stops early if a frame has to wait, if it has taken long, or if the connection is closing.
         """
         at = 0
         available = len(data)
         limit = self._link.frame_max
         may_publish = False
-        while available - at > FRAME.size and not (self._closing or self._pending):
+        turn = Turn()
+        while available - at > FRAME.size and not (self._closing or self._pending or self._pause_after(turn)):
             kind, number, size = FRAME.unpack_from(data, at)
             start = at + FRAME.size
             end = start + size
@@ -173,6 +175,12 @@ class AmqpConnection(ClientProtocol):
                 self._fail(number, _method_of(kind, payload), error)
             at = end + 1
         return at
+
+    def _pause_after(self, turn: Turn) -> bool:
+        """Let other connections and tasks run before the next frame if `turn` is over, and return whether it is."""
+        if turn.is_over():
+            self._pending = asyncio.ensure_future(self._finish(0, 0, asyncio.sleep(0)))
+        return self._pending is not None
 
     async def _finish(self, number: int, method: int, work: Coroutine[Any, Any, None]) -> None:
         try:

@@ -198,18 +198,25 @@ class Publishing:
             self._broker.mqtt.check_retained(message)
         return Envelope(route, message.SerializeToString(), message, copies, message.delay_ms > 0, message.retain)
 
-    def publish(self, envelope: Envelope, bodies: Sequence[bytes]) -> None:
-        """Route messages that share one envelope (route and properties), and submit them for the next commit."""
+    async def route_all(self, envelopes: Sequence[Envelope]) -> Sequence[tuple[str, ...] | None]:
+        """Route the messages of a transaction in turns. The result is valid until the caller awaits anything else."""
+        cached = list(map(self._cached_targets, envelopes))
+        if None not in cached:
+            return cached
+        return await self._broker.route_all([pb.Message.FromString(envelope.serialized) for envelope in envelopes])
+
+    def _cached_targets(self, envelope: Envelope) -> tuple[str, ...] | None:
+        is_plain = not (envelope.copies or envelope.delayed or envelope.retained)
+        return envelope.route.targets if is_plain and envelope.route.version == self._broker.topology.version else None
+
+    def publish(self, envelope: Envelope, bodies: Sequence[bytes], targets: tuple[str, ...] | None = None) -> None:
+        """Submit messages that share one envelope (route and properties) for the next commit.
+
+        They are routed first, unless `targets` names their queues.
+        """
         broker = self._broker
         route = envelope.route
-        targets = route.targets
-        if (
-            targets is None
-            or route.version != broker.topology.version
-            or envelope.copies
-            or envelope.delayed
-            or envelope.retained
-        ):
+        if targets is None and (targets := self._cached_targets(envelope)) is None:
             targets = broker.route(pb.Message.FromString(envelope.serialized))
         if not (targets or route.mandatory):
             self._report_unrouted(envelope)

@@ -6,6 +6,8 @@ To save work, only the results on the requested page are converted to API messag
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
+from forebay.util.turns import map_in_turns
+
 Key = tuple[str | float, ...]
 
 
@@ -29,3 +31,7 @@ class Listing[E, M]:
     def all(self) -> list[M]:
         """Return the descriptions of all entries, sorted by their keys."""
         return list(map(self.describe, sorted(self.entries, key=self.key)))
+
+    async def all_in_turns(self) -> list[M]:
+        """Like `all`, but let other tasks run in between. `describe` must also accept an entry that was removed."""
+        return await map_in_turns(self.describe, sorted(self.entries, key=self.key))

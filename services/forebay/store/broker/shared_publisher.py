@@ -3,7 +3,7 @@
 import asyncio
 from collections import defaultdict, deque
 from collections.abc import Callable, Hashable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from functools import cached_property, partial
 from itertools import chain
@@ -17,6 +17,7 @@ from forebay.store.broker.requests import Request, merge, share_outcomes
 from forebay.store.queueing.commit.moves import Move
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.loop_pass import INPUT, LoopPass
+from forebay.store.queueing.publishing.batch_routing import route_in_turns
 from forebay.store.queueing.publishing.messages import Messages, malformed_messages
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 from forebay.store.queueing.publishing.publishers import ADAPTER
@@ -170,6 +171,12 @@ class SharedPublisher:
         if self._pending_bytes >= MAX_BATCH_BYTES:
             self.flush()
 
+    async def route(self, messages: Messages) -> None:
+        """Route the messages of a gRPC request in turns. The caller must publish them before it awaits again."""
+        with suppress(DecodeError):  # Publishing reports it.
+            if not messages.targets and messages.plain_address is None:
+                messages.routes = await route_in_turns(self._hub.router, messages.read)
+
     def publish_request(self, request: Request, order: Hashable) -> None:
         """Route the messages of a gRPC publish request, and add them to a batch.
 
@@ -228,7 +235,7 @@ class SharedPublisher:
         except DecodeError:
             raise malformed_messages() from None
         router = self._hub.router
-        messages.targets = routes = list(map(router.route, read))
+        messages.targets = routes = messages.routes or list(map(router.route, read))
         for message, names in zip(read, routes, strict=True):
             if message.transient or not names:
                 return False

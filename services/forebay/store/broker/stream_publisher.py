@@ -82,6 +82,10 @@ class StreamPublisher:
             raise invalid_field("held_keys", f"has {len(held_keys)} entries: send at most {MAX_RETURNED}, or only 0")
         self._held_keys = HeldKeys(held_keys)
 
+    async def route(self, messages: Messages) -> None:
+        """Find the queues of a batch's messages in turns. See `PublisherSession`."""
+        await self._shared.route(messages)
+
     def publish(self, first: int, messages: Messages) -> None:
         """Publish a batch whose first message has sequence number `first`. See `PublisherSession`."""
         count = len(messages.contents)

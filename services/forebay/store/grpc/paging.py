@@ -8,13 +8,16 @@ import base64
 import heapq
 import json
 import secrets
+from collections.abc import Iterable
+from itertools import takewhile
 from typing import NamedTuple, Protocol
 
 from google.protobuf.message import Message
 
 from forebay.runtime.errors import AbortedError, invalid_field
-from forebay.runtime.grpc.response_size import batches
+from forebay.runtime.grpc.response_size import BATCH_BYTES, batches
 from forebay.store.broker.listing import Key, Listing
+from forebay.util.turns import map_in_turns
 
 MAX_PAGE_SIZE = 5000
 _THIS_PROCESS = secrets.token_hex(8)
@@ -44,24 +47,58 @@ def cut_page[E, M: Message](listing: Listing[E, M], request: PageRequest, offset
 
     Raises `InvalidArgumentError` for an invalid token, and `AbortedError` for one that has expired.
     """
+    wanted, has_more = _select(listing, request, offset)
+    return _page(listing, request, offset, wanted, map(listing.describe, wanted), has_more=has_more)
+
+
+async def cut_page_in_turns[E, M: Message](listing: Listing[E, M], request: PageRequest) -> Page[M]:
+    """Like `cut_page`, but let other tasks run in between. The listing must be able to describe removed entries."""
+    wanted, has_more = _select(listing, request, 0)
+    size = 0
+
+    def describe(entry: E) -> M:
+        nonlocal size
+        size += (description := listing.describe(entry)).ByteSize()
+        return description
+
+    described = await map_in_turns(describe, takewhile(lambda _: size <= BATCH_BYTES, wanted))
+    return _page(listing, request, 0, wanted, described, has_more=has_more)
+
+
+def _select[E, M](listing: Listing[E, M], request: PageRequest, offset: int) -> tuple[list[E], bool]:
+    """Return the entries that a request asks for, and whether further ones follow."""
     size = min(request.page_size or MAX_PAGE_SIZE, MAX_PAGE_SIZE)
-    kind = type(request).__name__
-    process = "" if listing.portable else _THIS_PROCESS
     entries = listing.entries
     if request.page_token:
         if offset:
             raise invalid_field("offset", "cannot be combined with page_token: omit it")
-        last = _read_token(request.page_token, kind, process)
+        last = _read_token(request.page_token, type(request).__name__, _process_of(listing))
         try:
             entries = [entry for entry in entries if listing.key(entry) > last]
         except TypeError:
             raise invalid_field("page_token", _FOREIGN) from None
     candidates = heapq.nsmallest(offset + size + 1, entries, key=listing.key)[offset:]
-    page = next(batches(map(listing.describe, candidates[:size])))
-    if len(page) == len(candidates):
+    return candidates[:size], len(candidates) > size
+
+
+def _page[E, M: Message](
+    listing: Listing[E, M],
+    request: PageRequest,
+    offset: int,
+    wanted: list[E],
+    described: Iterable[M],
+    *,
+    has_more: bool,
+) -> Page[M]:
+    page = next(batches(described))
+    if len(page) == len(wanted) and not has_more:
         return Page(page)
-    token = _write_token(kind, process, listing.key(candidates[len(page) - 1]))
+    token = _write_token(type(request).__name__, _process_of(listing), listing.key(wanted[len(page) - 1]))
     return Page(page, token, 0 if request.page_token else offset + len(page))
+
+
+def _process_of[E, M](listing: Listing[E, M]) -> str:
+    return "" if listing.portable else _THIS_PROCESS
 
 
 def _write_token(kind: str, process: str, key: Key) -> str:

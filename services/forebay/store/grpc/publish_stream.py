@@ -151,9 +151,10 @@ class PublishStream:
         elif not request.messages.contents:
             self._wants_heartbeats |= not request.size_bytes
             return previous  # A heartbeat says nothing about the size of the next request.
-        if not self._has_capacity_now:
-            await self._wait_for_capacity(request.size_bytes)
-        if count := len(request.messages.contents):
+        count = len(request.messages.contents)
+        if count > 1 or not self._has_capacity_now:
+            await self._prepare(request)
+        if count:
             request.messages.verified = self._has_owner
             self._session.publish(request.first, request.messages)
             self._submitted += count
@@ -163,14 +164,20 @@ class PublishStream:
     def _has_capacity_now(self) -> bool:
         return not self._blocked and self._session.unconfirmed_bytes < MAX_UNCONFIRMED_BYTES
 
-    async def _wait_for_capacity(self, size: int) -> None:
-        self._intake.park(self, size, self._shed)
+    async def _prepare(self, request: PublishBatch) -> None:
+        """Wait until the stream may publish, and route a batch of several messages, which can take several turns."""
+        self._intake.park(self, request.size_bytes, self._shed)
         try:
-            while not self._has_capacity_now:
-                self._has_capacity.clear()
-                await self._has_capacity.wait()
+            while True:
+                while not self._has_capacity_now:
+                    self._has_capacity.clear()
+                    await self._has_capacity.wait()
+                if len(request.messages.contents) > 1:
+                    await self._session.route(request.messages)
+                if self._has_capacity_now:
+                    return
         finally:
-            self._intake.unpark(self, size)
+            self._intake.unpark(self, request.size_bytes)
 
 
 def shutting_down() -> UnavailableError:

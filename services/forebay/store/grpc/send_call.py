@@ -74,12 +74,14 @@ class SendCall:
         request = await self._read(requests)
         checks = CheckedBatches(requests, authorize(), refused, traffic, isolates_faults=True)
         request = await checks.check(request)
-        if checks.may_have_waited:
+        messages = request.messages
+        if is_batch := 1 < len(messages) <= MAX_MESSAGES:
+            await self._route(request)
+        if is_batch or checks.may_have_waited:
             authorize()
             if self._refusal:
                 raise self._refusal
         _check(request)
-        messages = request.messages
         messages.origin = None
         if request.publisher:
             self._owners.check_unused(request.publisher)
@@ -108,6 +110,13 @@ class SendCall:
         if request is None:
             raise InvalidArgumentError("the call has no request: send one")
         return request
+
+    async def _route(self, request: PublishBatch) -> None:
+        self._intake.pin(request.size_bytes)
+        try:
+            await self._publisher.route(request.messages)
+        finally:
+            self._intake.pin(-request.size_bytes)
 
     def _shed(self) -> None:
         self._refuse(out_of_memory())

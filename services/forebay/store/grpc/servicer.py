@@ -28,7 +28,7 @@ from forebay.store.broker.session import Session
 from forebay.store.grpc.consume_stream import ConsumeStream
 from forebay.store.grpc.consumer import StreamConsumer
 from forebay.store.grpc.owned_batches import OwnedBatches
-from forebay.store.grpc.paging import cut_page
+from forebay.store.grpc.paging import cut_page, cut_page_in_turns
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.grpc.reply_queues import open_reply_queue
@@ -233,8 +233,8 @@ class StoreServicer(GeneratedServicer):
         session = self._session(context)
         queues = session.broker.list_queues(session.principal, frozenset(request.uids))
         if not (request.page_size or request.page_token):
-            return pb.ListQueuesResponse(queues=queues.all())
-        page = cut_page(queues, request)
+            return pb.ListQueuesResponse(queues=await queues.all_in_turns())
+        page = await cut_page_in_turns(queues, request)
         return pb.ListQueuesResponse(queues=page.entries, next_page_token=page.next_token)
 
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:

@@ -32,6 +32,13 @@ class PublisherSession(Protocol):
         """
         ...
 
+    async def route(self, messages: Messages) -> None:
+        """Find the queues of a batch's messages, and let other tasks run if that takes long.
+
+        This is optional. The result is valid only until the caller awaits anything else.
+        """
+        ...
+
     def publish(self, first: int, messages: Messages) -> None:
         """Publish a batch whose first message has sequence number `first`.
 

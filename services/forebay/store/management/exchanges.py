@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterable
+from functools import partial
 from hashlib import sha256
 from urllib.parse import quote
 
@@ -11,6 +12,7 @@ from forebay.store.management.queues import visible_queue
 from forebay.store.management.routes import Json, Request, Route
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.util.qualified_names import qualify, split
+from forebay.util.turns import map_in_turns
 
 BETWEEN = "bindings/{host}/e/{source}/{kind}/{name}"
 """The path of the bindings from one exchange to one queue or exchange."""
@@ -19,7 +21,8 @@ BETWEEN = "bindings/{host}/e/{source}/{kind}/{name}"
 async def list_exchanges(request: Request) -> list[Json]:
     """Describe the exchanges that the request's user may see, in the requested virtual hosts."""
     exchanges = request.session.broker.topology.exchanges
-    return [_describe_exchange(request, exchanges[name]) for name in sorted(filter(request.shows, exchanges))]
+    visible = [exchanges[name] for name in sorted(filter(request.shows, exchanges))]
+    return await map_in_turns(partial(_describe_exchange, request), visible)
 
 
 async def list_bindings(request: Request) -> list[Json]:
@@ -28,7 +31,7 @@ async def list_bindings(request: Request) -> list[Json]:
     The implicit bindings of the default exchange are included.
     """
     broker = request.session.broker
-    return _describe_all(request, [*map(_implicit, broker.queue_names()), *broker.topology.bindings])
+    return await _describe_all(request, [*map(_implicit, broker.queue_names()), *broker.topology.bindings])
 
 
 def is_to_exchange(request: Request) -> bool:
@@ -66,25 +69,27 @@ async def _exchange(request: Request) -> Json:
 
 async def _of_queue(request: Request) -> list[Json]:
     name = visible_queue(request).spec.name
-    return _describe_all(request, [_implicit(name), *request.session.broker.topology.bindings_to(name)])
+    return await _describe_all(request, [_implicit(name), *request.session.broker.topology.bindings_to(name)])
 
 
 async def _from_exchange(request: Request) -> list[Json]:
-    source = split(_visible_exchange(request).name)[1]
-    return [binding for binding in await list_bindings(request) if binding["source"] == source]
+    name, broker = _visible_exchange(request).name, request.session.broker
+    if split(name)[1]:
+        return await _describe_all(request, broker.topology.bindings_from(name))
+    return await _describe_all(request, map(_implicit, broker.queue_names()))
 
 
 async def _to_exchange(request: Request) -> list[Json]:
     name = _visible_exchange(request).name
-    return _describe_all(request, request.session.broker.topology.bindings_to(name, exchange=True))
+    return await _describe_all(request, request.session.broker.topology.bindings_to(name, exchange=True))
 
 
 async def _list_between(request: Request) -> list[Json]:
-    return _describe_all(request, _between(request))
+    return await _describe_all(request, _between(request))
 
 
 async def _binding(request: Request) -> Json:
-    return _describe_all(request, [named_binding(request)])[0]
+    return _describe_binding(request, named_binding(request))
 
 
 def _between(request: Request) -> list[Binding]:
@@ -120,20 +125,24 @@ def _describe_exchange(request: Request, spec: ExchangeSpec) -> Json:
     }
 
 
-def _describe_all(request: Request, bindings: Iterable[Binding]) -> list[Json]:
-    return [
-        {
-            "source": split(binding.source)[1],
-            "vhost": split(binding.source)[0],
-            "destination": split(binding.destination)[1],
-            "destination_type": "exchange" if binding.to_exchange else "queue",
-            "routing_key": binding.key,
-            "arguments": json.loads(binding.arguments) if binding.arguments else {},
-            "properties_key": properties_key(binding),
-            **({"suspended": True} if request.session.broker.topology.is_suspended(binding) else {}),
-        }
-        for binding in sorted(binding for binding in bindings if request.shows(binding.destination))
-    ]
+async def _describe_all(request: Request, bindings: Iterable[Binding]) -> list[Json]:
+    def describe(binding: Binding) -> Json | None:
+        return _describe_binding(request, binding) if request.shows(binding.destination) else None
+
+    return list(filter(None, await map_in_turns(describe, sorted(bindings))))
+
+
+def _describe_binding(request: Request, binding: Binding) -> Json:
+    return {
+        "source": split(binding.source)[1],
+        "vhost": split(binding.source)[0],
+        "destination": split(binding.destination)[1],
+        "destination_type": "exchange" if binding.to_exchange else "queue",
+        "routing_key": binding.key,
+        "arguments": json.loads(binding.arguments) if binding.arguments else {},
+        "properties_key": properties_key(binding),
+        **({"suspended": True} if request.session.broker.topology.is_suspended(binding) else {}),
+    }
 
 
 ROUTES = (

@@ -15,23 +15,36 @@ _ABSENT = object()
 
 def shaped(value: Any, query: Mapping[str, str]) -> object:
     """Sort, filter and page a result, and select its columns, as a query asks. Raises `InvalidArgumentError`."""
+    if not isinstance(value, list):
+        return with_columns([value], query)[0]
+    if "page" not in query:
+        return with_columns(_sorted(value, query), query)
+    page = page_of(value, query)
+    return page | {"items": with_columns(page["items"], query)}
+
+
+def with_columns(items: list[Json], query: Mapping[str, str]) -> list[Json]:
+    """Return the columns of `items` that a query selects. Raises `InvalidArgumentError`."""
     columns = [name.split(".") for name in query["columns"].split(",")] if "columns" in query else []
     if len(columns) > MAX_COLUMNS:
         raise invalid_field("columns", f"has {len(columns)} names: use at most {MAX_COLUMNS}")
-    if not isinstance(value, list):
-        return _select(value, columns)
-    if "sort" in query:
-        path = query["sort"].split(".")
-        value.sort(key=lambda item: _order(_lookup(item, path)))
-    if flag(query, "sort_reverse"):
-        value.reverse()
-    if "page" not in query:
-        return [_select(item, columns) for item in value]
+    return [_select(item, columns) for item in items]
+
+
+def page_of(items: list[Json], query: Mapping[str, str]) -> Json:
+    """Sort and filter `items`, and return the page that a query asks for. Raises `InvalidArgumentError`."""
+    items = _sorted(items, query)
     try:
-        page = _page(value, query)
+        return _page(items, query)
     except ValueError as error:
         raise InvalidArgumentError(f"page, page_size or name is invalid: {error}") from None
-    return page | {"items": [_select(item, columns) for item in page["items"]]}
+
+
+def _sorted(items: list[Json], query: Mapping[str, str]) -> list[Json]:
+    if "sort" in query:
+        path = query["sort"].split(".")
+        items = sorted(items, key=lambda item: _order(_lookup(item, path)))
+    return items[::-1] if flag(query, "sort_reverse") else items
 
 
 def _page(listed: list[Json], query: Mapping[str, str]) -> Json:

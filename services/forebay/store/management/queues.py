@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable
 from functools import partial
+from http import HTTPStatus
 from typing import TypeVar
 
 from forebay.api.queue_settings import BY_ARGUMENT
@@ -15,11 +16,12 @@ from forebay.store.broker.broker import Broker
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.subscription import UNLIMITED
 from forebay.store.management.channels import ChannelReports, ConsumerKey, without_channel
+from forebay.store.management.listing import page_of, with_columns
 from forebay.store.management.node import NODE
 from forebay.store.management.rates import Rates
-from forebay.store.management.routes import Json, Request, Route
+from forebay.store.management.routes import Json, Reply, Request, Route
 from forebay.store.queueing.spec import QueueSpec
-from forebay.util.qualified_names import split
+from forebay.util.qualified_names import qualify, split
 
 T = TypeVar("T")
 QUEUES_PER_TURN = 200
@@ -39,8 +41,8 @@ class QueueReports:
     def routes(self) -> list[Route]:
         """Return the routes."""
         return [
-            Route("GET", "queues", self.queues),
-            Route("GET", "queues/{host}", self.queues),
+            Route("GET", "queues", self._list),
+            Route("GET", "queues/{host}", self._list),
             Route("GET", "queues/{host}/{name}", self._queue),
             Route("GET", "consumers", self._consumers),
             Route("GET", "consumers/{host}", self._consumers),
@@ -50,6 +52,17 @@ class QueueReports:
     async def queues(self, request: Request) -> list[Json]:
         """Describe the queues that the request's user may see, in the requested virtual hosts."""
         return await self._each(request.shows, self._describe)
+
+    async def _list(self, request: Request) -> object:
+        """List the queues. For a page that is sorted by name, describe only the queues on that page."""
+        query = request.query
+        if "page" not in query or query.get("sort", "name") not in ("name", "vhost"):
+            return await self.queues(request)
+        names = await self._each(request.shows, lambda queue: split(queue.spec.name))
+        page = page_of([{"vhost": host, "name": name} for host, name in names], query)
+        wanted = [qualify(item["vhost"], item["name"]) for item in page["items"]]
+        items = [self._describe(self._broker.queue(name)) for name in wanted if self._broker.has_queue(name)]
+        return Reply(HTTPStatus.OK, page | {"items": with_columns(items, query), "item_count": len(items)})
 
     async def counted(self, request: Request) -> list[Json]:
         """Describe the queues that are included in the totals that a request reports.

@@ -51,7 +51,7 @@ class Request(NamedTuple):
 
 
 class Reply(NamedTuple):
-    """A management API response with an HTTP status other than 200."""
+    """A management API response that is sent as it is, without applying the query's `sort`, `page` or `columns`."""
 
     status: HTTPStatus
     value: object = None

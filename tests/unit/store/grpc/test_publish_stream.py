@@ -33,6 +33,9 @@ class FakePublisherSession:
     def open(self, name):
         self.name = name
 
+    async def route(self, messages):
+        pass
+
     def publish(self, first, messages):
         if first == 666:
             raise InvalidArgumentError("first: 666 is not the next number")

@@ -36,6 +36,7 @@ from forebay.store.mqtt.wire.packets import (
     PUBREL,
 )
 from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.util.turns import Turn
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -96,6 +97,7 @@ class MqttConnection(ClientProtocol):
         "_space",
         "_started",
         "_subscribing",
+        "_yielding",
     )
 
     def __init__(self, broker: Broker, server: MqttServer, client: Client) -> None:
@@ -118,6 +120,8 @@ class MqttConnection(ClientProtocol):
         self._started = self._attached = self._accepted = False
         self._failing: asyncio.Task[None] | None = None
         self._congested = self._paused = self._has_read = self._acknowledged = False
+        self._yielding = False
+        """Whether the connection lets others run, after a series of packets that took long to handle."""
         self._read_at = inf
         self._is_plain = False
         """Whether a repeated PUBLISH may skip the general packet parser (the fast path).
@@ -202,6 +206,7 @@ class MqttConnection(ClientProtocol):
         link = self._link
         congested = self._gate.congested or self._space.full
         self._needed = 0
+        turn = Turn()
         while at + 1 < available and not link.closed and (self._accepted or not self._pending):
             head = data[at]
             size = data[at + 1]
@@ -233,6 +238,7 @@ class MqttConnection(ClientProtocol):
                     break
             elif is_publish:
                 self._publishing.publish(head, body)
+                self._yield_after(turn)
             else:
                 self._handle(head, body)
         self._keep_rest(data, at)
@@ -387,6 +393,7 @@ class MqttConnection(ClientProtocol):
     def _begin(self, work: Coroutine[Any, Any, None]) -> None:
         def finish(task: asyncio.Task[None]) -> None:
             self._pending = None
+            self._yielding = False
             self._acknowledged = self._accepted
             if not task.cancelled() and (error := task.exception()):
                 self._fail_on(error)
@@ -395,17 +402,28 @@ class MqttConnection(ClientProtocol):
         self._pending = asyncio.ensure_future(work)
         self._pending.add_done_callback(finish)
 
+    def _yield_after(self, turn: Turn) -> None:
+        """If `turn` is over, hold further packets back until other connections and tasks have run.
+
+        Reading pauses too, because a connection that has closed must handle all its remaining packets at once.
+        """
+        if turn.is_over() and not self._pending:
+            self._yielding = True
+            self._begin(asyncio.sleep(0))
+
     def _resume(self) -> None:
         self._congested = False
         self._guarded(self._handle_held)
 
     def _handle_held(self) -> None:
+        turn = Turn()
         while self._held and not self._pending:
             if self._held[0][0] & 0xF0 == PUBLISH and self._must_wait(*self._held[0]):
                 break
             head, body = self._held.pop(0)
             self._held_bytes -= len(body) + HELD_OVERHEAD
             self._handle(head, body)
+            self._yield_after(turn)
         self._read_packets(self._take_input())
 
     def _regulate(self) -> None:
@@ -423,7 +441,8 @@ class MqttConnection(ClientProtocol):
         if self._needed >= SMALL_BYTES and self._accepted and not self._reservation:
             self._reservation = self._reserve()
         reserving = bool(self._reservation and not self._reservation.done())
-        if self._paused != (reserving or self._held_bytes > MAX_HELD_BYTES or (self._started and not self._accepted)):
+        is_full = self._held_bytes > MAX_HELD_BYTES
+        if self._paused != (reserving or is_full or self._yielding or (self._started and not self._accepted)):
             self._paused = not self._paused
             self._has_read = True
             (link.transport.pause_reading if self._paused else link.transport.resume_reading)()

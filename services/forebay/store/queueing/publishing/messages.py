@@ -40,6 +40,8 @@ class Messages:
 
         If it is set and the Store itself has built the messages, the parsed messages in `read` may lack their bodies.
         """
+        self.routes: list[tuple[str, ...]] | None = None
+        """The result of routing each message in turns, just before the batch is published; or None."""
         self.plain_exchange: str | None = None
         """The exchange of all messages in the batch, as set by `set_plain_exchange` without parsing them.
 

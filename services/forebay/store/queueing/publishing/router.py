@@ -37,7 +37,7 @@ from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, TOO_LARGE, PendingConfirm
 from forebay.store.queueing.publishing.resends import withdraw_refused
 from forebay.store.queueing.publishing.topology import DELAYED as DELAYED
-from forebay.store.queueing.publishing.topology import Topology
+from forebay.store.queueing.publishing.topology import KnownMatches, Topology
 from forebay.store.queueing.publishing.unstored import explain_unrouted, note_transient
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
@@ -191,7 +191,7 @@ class MessageRouter:
         elif messages.plain_address is not None:
             targets = [self.topology.route(messages.plain_exchange, messages.plain_address)]
         else:
-            targets = list(map(self.route, messages.read))
+            targets = messages.routes or list(map(self.route, messages.read))
         shares: Mapping[str, Sequence[int]]
         if targets.count(targets[0]) == len(targets):
             shares = dict.fromkeys(targets[0], incoming.positions)
@@ -208,15 +208,18 @@ class MessageRouter:
             if (queue := self.queues.get(name) or self.internal.get(name))
         ]
 
-    def route(self, message: pb.Message, *, watched: bool = False) -> tuple[str, ...]:
+    def route(
+        self, message: pb.Message, known: KnownMatches | None = None, *, watched: bool = False
+    ) -> tuple[str, ...]:
         """Return the names of the queues to which a message is routed now.
 
         A dead letter that would reach only MQTT subscribers, and no ordinary queue, counts as unroutable unless
-        `watched` is set.
+        `watched` is set. See `Topology.trace` for `known`.
         """
         exchange = message.exchange if message.HasField("exchange") else None
-        if exchange is not None and (copies := copies_of(message)):
-            targets = self.topology.trace(exchange, message.address, message, copies=copies).queues
+        copies = () if exchange is None else copies_of(message)
+        if copies or known is not None:
+            targets = self.topology.trace(exchange, message.address, message, copies=copies, known=known).queues
         else:
             targets = self.topology.route(exchange, message.address, message)
         if message.only_queue:

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from itertools import count, filterfalse
 from typing import NamedTuple
 
 from forebay.api.queue_settings import TOPIC_EXCHANGE as TOPIC_EXCHANGE
@@ -52,6 +53,14 @@ class Subscribers(NamedTuple):
     """
 
 
+class KnownMatches(dict[tuple[str, str, bool, int], tuple[int, list[Binding]]]):
+    """The bindings that the messages of one batch have matched, so that routing them again is quick.
+
+    A key has an exchange, a routing key, `empty_is_word`, and the `id` of the message if the exchange reads it. The
+    messages must therefore outlive this object. A value has the exchange's revision, and one binding per destination.
+    """
+
+
 def _no_alternate(_exchange: str, /) -> str | None:
     return None
 
@@ -84,6 +93,9 @@ class Topology:
         self._from: dict[str, dict[Binding, None]] = {}
         self._to: dict[tuple[str, bool], dict[Binding, None]] = {}
         self._matchers: dict[str, Matcher] = {}
+        self._revisions: dict[str, int] = {}
+        """For each exchange, a number that changes whenever its settings or its bindings do."""
+        self._revision_numbers = count()
         self._cache: dict[tuple[str | None, str], tuple[str, ...]] = {}
         self.add_host(DEFAULT_HOST)
 
@@ -126,12 +138,17 @@ class Topology:
             self.exchanges[spec.name] = spec
             self._matchers[spec.name] = TYPES[spec.type](spec, self._configured)
             self._matchers[spec.name].load(self.bindings_from(spec.name))
+            self._revise(spec.name)
             self.changed()
 
     def remove_exchange(self, name: str) -> None:
         """Remove an exchange, but not its bindings."""
-        del self.exchanges[name], self._matchers[name]
+        del self.exchanges[name], self._matchers[name], self._revisions[name]
         self.changed()
+
+    def _revise(self, exchange: str) -> None:
+        if exchange in self.exchanges:
+            self._revisions[exchange] = next(self._revision_numbers)
 
     def bind(self, binding: Binding) -> None:
         """Add a binding.
@@ -140,6 +157,7 @@ class Topology:
         define the same binding.
         """
         self.bindings[binding] += 1
+        self._revise(binding.source)
         if self.bindings[binding] == 1:
             self._from.setdefault(binding.source, {})[binding] = None
             self._to.setdefault((binding.destination, binding.to_exchange), {})[binding] = None
@@ -150,6 +168,7 @@ class Topology:
     def unbind(self, binding: Binding) -> None:
         """Decrease a binding's reference count, and remove the binding when the count reaches 0."""
         self.bindings[binding] -= 1
+        self._revise(binding.source)
         if not self.bindings[binding]:
             del self.bindings[binding]
             discard(self._from, binding.source, binding)
@@ -162,6 +181,7 @@ class Topology:
         """Stop or resume routing messages through a binding that a client has declared."""
         if suspended != (binding in self._suspended):
             self._suspended ^= {binding}
+            self._revise(binding.source)
             self.changed()
 
     def is_suspended(self, binding: Binding) -> bool:
@@ -229,12 +249,20 @@ class Topology:
         return self._default_alternate(spec.name) if spec.alternate is None else spec.alternate
 
     def trace(
-        self, exchange: str | None, key: str, message: pb.Message, *, delay: bool = True, copies: Sequence[str] = ()
+        self,
+        exchange: str | None,
+        key: str,
+        message: pb.Message,
+        *,
+        delay: bool = True,
+        copies: Sequence[str] = (),
+        known: KnownMatches | None = None,
     ) -> Trace:
         """Route a message without using the route cache, and return the detailed result.
 
         If `delay` is False, delayed-message exchanges route the message at once. `copies` has additional routing keys,
-        which the exchanges on the way match as well as `key`. Consistent-hash exchanges ignore them.
+        which the exchanges on the way match as well as `key`. Consistent-hash exchanges ignore them. `known` is
+        used and extended.
         """
         delayed_by = []
         queues: dict[str, None] = {}
@@ -251,9 +279,9 @@ class Topology:
                 continue
             host, local = split(name)
             # An empty address has always matched `*`; an empty routing key of AMQP does not.
-            matches = self._match(spec, key, message, empty_is_word=exchange is None)
-            if copies and spec.type != CONSISTENT_HASH:
-                matches = [*matches, *(b for copy in copies for b in self._match(spec, copy, message))]
+            matches = self._match(spec, key, message, known, empty_is_word=exchange is None)
+            if copies and spec.type not in (CONSISTENT_HASH, "headers"):  # The latter ignores all routing keys.
+                matches = [*matches, *(b for copy in copies for b in self._match(spec, copy, message, known))]
             bindings = [
                 binding
                 for binding in matches
@@ -270,9 +298,23 @@ class Topology:
         return Trace(tuple(queues), delayed_by, cacheable)
 
     def _match(
-        self, exchange: ExchangeSpec, key: str, message: pb.Message, *, empty_is_word: bool = False
+        self,
+        exchange: ExchangeSpec,
+        key: str,
+        message: pb.Message,
+        known: KnownMatches | None,
+        *,
+        empty_is_word: bool = False,
     ) -> Iterable[Binding]:
         host, local = split(exchange.name)
         if not local:
             return [Binding(exchange.name, qualify(host, key))]
-        return self._matchers[exchange.name].match(key, message, empty_is_word=empty_is_word)
+        matcher = self._matchers[exchange.name]
+        if known is None:
+            return matcher.match(key, message, empty_is_word=empty_is_word)
+        question = exchange.name, key, empty_is_word, id(message) if matcher.reads_message else 0
+        revision = self._revisions[exchange.name]
+        if question not in known or known[question][0] != revision:
+            found = filterfalse(self.is_suspended, matcher.match(key, message, empty_is_word=empty_is_word))
+            known[question] = revision, list({(each.destination, each.to_exchange): each for each in found}.values())
+        return known[question][1]
