@@ -27,6 +27,7 @@ from forebay.runtime.grpc.connections import (
     raise_open_file_limit,
 )
 from forebay.runtime.grpc.health import Health
+from forebay.runtime.grpc.incoming_requests import IncomingRequests
 from forebay.runtime.grpc.interceptor import CallGuard, Interceptor
 from forebay.runtime.grpc.metrics import RpcMetrics
 from forebay.runtime.grpc.open_calls import OpenCalls
@@ -154,6 +155,7 @@ class Host:
             tracing=self._tracing,
             certificates=CertificateChecker(tls, self.service.client_series),
             refusals=self._refusals,
+            incoming=IncomingRequests(self._refusals.record),
         )
 
     async def start(self) -> None:
@@ -171,6 +173,8 @@ class Host:
             self.tasks.spawn("problem log", partial(log_problems, self.state))
             if self.owns_process:
                 self.tasks.spawn("memory monitor", partial(self._monitor.watch_memory, self.grpc_port))
+                limit = self.settings.grpc.memory_limit
+                self.tasks.spawn("request monitor", partial(self._monitor.watch_requests, limit))
             await self.service.start(self.tasks)
             if self._document is not None:
                 await self.configuration.apply(self._document)

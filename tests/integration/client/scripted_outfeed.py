@@ -11,7 +11,7 @@ from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceServicer, add_Conf
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceServicer, add_OutfeedServiceServicer_to_server
 from forebay.runtime import NotFoundError, Resource
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 from support.common.eventually import eventually
 
 

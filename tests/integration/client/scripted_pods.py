@@ -23,7 +23,7 @@ from forebay.protocols.referrals import (
     for_any_caller,
 )
 from forebay.runtime import UnavailableError
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 from integration.client.scripted_store import ScriptedStore
 
 

@@ -10,7 +10,7 @@ import grpc
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer, add_StoreServiceServicer_to_server
 from forebay.runtime import NotFoundError, Resource
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 
 
 class ScriptedStore(StoreServiceServicer):

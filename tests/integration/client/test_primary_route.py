@@ -8,7 +8,7 @@ from forebay.client import ClosedError, ConsumeSettings, PublishSettings, Store,
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.referrals import ACCEPTS
 from forebay.runtime import BackoffSettings, ServiceError, UnavailableError
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 from support.common.forwarder import forwarder

@@ -9,7 +9,7 @@ from forebay.client.store import consumer as consumer_module
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import BackoffSettings, UnavailableError
 from forebay.runtime.ending import UNFINISHED
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 

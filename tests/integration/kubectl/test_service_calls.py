@@ -10,7 +10,7 @@ from cryptography.x509 import DNSName
 
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime import CertificateDirectory, PermissionDeniedError
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 from forebay.runtime.security.tls import server_credentials
 from integration.client.scripted_outfeed import ScriptedOutfeed, listening
 from support.common.ports import free_port

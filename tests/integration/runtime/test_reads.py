@@ -8,7 +8,7 @@ import grpc
 import pytest
 
 from forebay.runtime import ClientChannel
-from forebay.runtime.grpc.handlers import Requests
+from forebay.runtime.grpc.reads import read_message
 from forebay.runtime.network.proxy import GRPC_DIRECT
 from integration.runtime.relaying import StreamStreamInterceptor, UnaryStreamInterceptor
 from support.common.eventually import eventually
@@ -29,7 +29,7 @@ async def test_cancelled_read_takes_its_request_out_of_grpc(is_malformed, caplog
             raise ValueError(request)
 
     async def serve(_, context):
-        readers.append(asyncio.ensure_future(anext(Requests(context))))
+        readers.append(asyncio.ensure_future(read_message(context)))
         await asyncio.sleep(0)
         readers[0].cancel()
         await may_end.wait()

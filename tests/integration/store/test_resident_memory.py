@@ -1,6 +1,8 @@
 """A real process whose memory budget is full keeps serving its publishers."""
 
 import asyncio
+from contextlib import AsyncExitStack, suppress
+from pathlib import Path
 
 import grpc
 import pytest
@@ -8,11 +10,13 @@ import pytest
 from forebay.client import make_message
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from support.common.direct import insecure_channel
 from support.store.server import run_store
 
 pytestmark = pytest.mark.slow
 
 QUEUES = {"idle": {}, "payments": {"deduplicationWindow": "1h"}, "events": {"orderingKey": "address"}}
+PUBLISH = "/forebay.store.v1.StoreService/Publish"
 IDS = 30_000
 BATCH = 1000
 
@@ -55,3 +59,38 @@ async def test_full_budget_leaves_room_for_traffic_and_forgets_no_id():
         assert len(calls) > 3000
         assert (await store.queue("payments")).status.remembered_ids == IDS
         assert "MemoryAlarm" not in {each.reason for each in await server.degradations()}
+
+
+def peak_bytes(pid):
+    return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) << 10
+
+
+@pytest.mark.long("sends 1.8 GB")
+async def test_streams_that_all_switch_to_large_messages_stay_within_the_limit():
+    def request(number, size):
+        return pb.PublishRequest(first=number, messages=[{"address": "jobs", "body": bytes(size)}]).SerializeToString()
+
+    async def is_confirmed(stream, data):
+        with suppress(grpc.RpcError, asyncio.InvalidStateError):
+            await stream.write(data)
+            while not (await stream.read()).confirms:
+                pass
+            return True
+        # grpc.aio reports INTERNAL if the status arrives during a write.
+        assert await stream.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.INTERNAL)
+        return False
+
+    async with run_store({"jobs": {}}, command=True) as server, AsyncExitStack() as channels:
+        streams = []
+        for _ in range(120):
+            own_connection = insecure_channel(server.address, [("grpc.use_local_subchannel_pool", 1)])
+            channel = await channels.enter_async_context(own_connection)
+            publish = channel.stream_stream(PUBLISH, response_deserializer=pb.PublishResponse.FromString)
+            streams.append(publish())
+            assert await is_confirmed(streams[-1], request(1, 100))
+        large = request(2, 15_000_000)
+        confirmed = await asyncio.gather(*(is_confirmed(stream, large) for stream in streams))
+        assert peak_bytes(server.pid) < 1 << 30
+        async with server.client() as store:
+            await store.publish_many([make_message("jobs", bytes(15_000_000))])
+            assert (await store.queue("jobs")).status.ready > len(streams) + sum(confirmed)

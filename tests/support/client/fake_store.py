@@ -7,7 +7,7 @@ import grpc
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import CertificateDirectory
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 from forebay.runtime.security.tls import server_credentials
 
 

@@ -1,9 +1,11 @@
-"""Limits and closes the TCP connections of a gRPC server. gRPC's Python API has no way to do either."""
+"""Limits, measures and closes the TCP connections of a gRPC server. gRPC's Python API has no way to do either."""
 
 import os
 import resource
 import socket
 import stat
+import struct
+import sys
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from urllib.parse import unquote
@@ -23,6 +25,8 @@ Fewer are reserved if the open-file limit is very low.
 """
 CONNECTION_BYTES, TLS_CONNECTION_BYTES = 16 << 10, 66 << 10
 """Approximate bytes of memory that gRPC uses for one idle connection, without and with TLS."""
+_BYTES_RECEIVED = struct.Struct("=128xQ")
+"""The start of Linux's `struct tcp_info`, up to the field `tcpi_bytes_received`."""
 
 
 def raise_open_file_limit() -> None:
@@ -56,16 +60,38 @@ def close_connections(port: int, peers: Collection[str]) -> None:
     Peers are written in gRPC's notation, such as `ipv4:10.0.0.1:4711`. This blocks for a time that grows with the
     number of open files.
     """
-    wanted = {unquote(peer).partition(":")[2] for peer in peers}
+    wanted = set(map(peer_address, peers))
+    disconnect_sockets(lambda connection: _address_of(connection) in wanted and connection.getsockname()[1] == port)
 
-    def is_wanted(connection: socket.socket) -> bool:
-        if connection.family not in (socket.AF_INET, socket.AF_INET6) or connection.getsockname()[1] != port:
-            return False
-        host, peer_port, *_ = connection.getpeername()
-        host = host.removeprefix("::ffff:")
-        return (f"[{host}]:{peer_port}" if ":" in host else f"{host}:{peer_port}") in wanted
 
-    disconnect_sockets(is_wanted)
+def peer_address(peer: str) -> str:
+    """Return the host and port of a peer that is written in gRPC's notation, such as `ipv4:10.0.0.1:4711`."""
+    return unquote(peer).partition(":")[2]
+
+
+def received_bytes() -> dict[str, int]:
+    """Return how many bytes each TCP connection of this process has received, by the address of its peer.
+
+    The result is empty on systems other than Linux.
+    """
+    found: dict[str, int] = {}
+
+    def record(connection: socket.socket) -> None:
+        if address := _address_of(connection):
+            info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, _BYTES_RECEIVED.size)
+            (found[address],) = _BYTES_RECEIVED.unpack(info.ljust(_BYTES_RECEIVED.size, b"\0"))
+
+    if sys.platform == "linux":
+        _visit_sockets(record)
+    return found
+
+
+def _address_of(connection: socket.socket) -> str | None:
+    if connection.family not in (socket.AF_INET, socket.AF_INET6):
+        return None
+    host, port, *_ = connection.getpeername()
+    host = host.removeprefix("::ffff:")
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def disconnect_sockets(is_wanted: Callable[[socket.socket], bool] = lambda _: True) -> None:
@@ -73,6 +99,16 @@ def disconnect_sockets(is_wanted: Callable[[socket.socket], bool] = lambda _: Tr
 
     This includes sockets that belong to a library such as gRPC.
     """
+
+    def disconnect(connection: socket.socket) -> None:
+        if is_wanted(connection):
+            connection.shutdown(socket.SHUT_RDWR)
+
+    _visit_sockets(disconnect)
+
+
+def _visit_sockets(visit: Callable[[socket.socket], None]) -> None:
+    """Call `visit` with each open socket of this process, and ignore any `OSError` from it."""
     descriptors: list[int] = []
     with suppress(OSError):  # without a free descriptor; the next attempt may have one
         descriptors = open_descriptors()
@@ -80,17 +116,15 @@ def disconnect_sockets(is_wanted: Callable[[socket.socket], bool] = lambda _: Tr
         with suppress(OSError):
             # Closing any descriptor of a file would release the process's locks on it, so only sockets are duplicated.
             if stat.S_ISSOCK(os.fstat(descriptor).st_mode):
-                _close_if_wanted(descriptor, is_wanted)
+                with _duplicate(descriptor) as connection:
+                    visit(connection)
 
 
-def _close_if_wanted(descriptor: int, is_wanted: Callable[[socket.socket], bool]) -> None:
+def _duplicate(descriptor: int) -> socket.socket:
     # The duplicate keeps referring to the same socket, even if gRPC closes its own and the number is reused.
     duplicate = os.dup(descriptor)
     try:
-        connection = socket.socket(fileno=duplicate)
+        return socket.socket(fileno=duplicate)
     except OSError:
         os.close(duplicate)
         raise
-    with connection:
-        if is_wanted(connection):
-            connection.shutdown(socket.SHUT_RDWR)

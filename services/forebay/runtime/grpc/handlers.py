@@ -3,29 +3,31 @@
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, aclosing, suppress
+from functools import partial
 from inspect import isawaitable
 from time import monotonic
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import grpc
 from google.protobuf.message import DecodeError
-from grpc.aio import EOF, ServicerContext
+from grpc.aio import EOF, AbortError, ServicerContext
 
-from forebay.runtime.errors import InvalidArgumentError
+from forebay.runtime.errors import InvalidArgumentError, ServiceError
 from forebay.runtime.grpc.heartbeats import HEARTBEATS, HeartbeatWriter
+from forebay.runtime.grpc.incoming_requests import LARGE_BYTES, IncomingRequests
 from forebay.runtime.grpc.login_metadata import Metadata
+from forebay.runtime.grpc.open_calls import CallKind, OpenCall
 from forebay.runtime.grpc.reads import read_message
-from forebay.util.cancellation import shielded
-
-if TYPE_CHECKING:
-    from forebay.runtime.grpc.open_calls import OpenCall
+from forebay.runtime.grpc.status import as_status
+from forebay.util.cancellation import detach, shielded
 
 type Context = ServicerContext[Any, Any]
 type Handler = "grpc.RpcMethodHandler[Any, Any]"
 type Around = Callable[[Context], AbstractAsyncContextManager["OpenCall"]]
 """Type of a function that takes a gRPC call's context, and returns a context manager to run the handler in."""
 type Behavior = Callable[[Any, Context], Any]
-type Receive = Callable[[Context], Awaitable[Any]]
+type OpenRequests = Callable[[Context, "OpenCall"], Requests]
+type Receive = Callable[[Requests], Awaitable[Any]]
 """Type of a function that reads the input of a gRPC call, to be passed to its handler.
 
 The result is a single request, or an iterator of requests if the client streams them.
@@ -35,20 +37,21 @@ LOCAL = "forebay-local"
 """gRPC metadata key that tells the receiving pod to answer the call itself instead of forwarding it."""
 
 
-def wrap_handler(handler: Handler, around: Around) -> Handler:
+def wrap_handler(handler: Handler, around: Around, incoming: IncomingRequests) -> Handler:
     """Return a gRPC handler that runs each call of `handler` inside the context manager `around(context)`.
 
     The wrapper writes streamed responses itself instead of yielding them to gRPC. The context manager therefore always
     exits in the call's own task, even if that task is cancelled during a write.
 
     The wrapper also reads a unary request itself, inside the context manager. Otherwise gRPC would receive the whole
-    request before the call could be refused.
+    request before the call could be refused. All reads are reported to `incoming`.
     """
     behavior = getattr(handler, shape_of(handler))
     receive = _all_requests if handler.request_streaming else _single_request
+    requests = partial(Requests, incoming, handler.request_deserializer)
     wrap = _streaming if handler.response_streaming else _unary
     make = getattr(grpc, f"stream_{_side(handler.response_streaming)}_rpc_method_handler")
-    wrapper: Handler = make(wrap(behavior, receive, around), handler.request_deserializer, handler.response_serializer)
+    wrapper: Handler = make(wrap(behavior, requests, receive, around), None, handler.response_serializer)
     return wrapper
 
 
@@ -58,13 +61,61 @@ class Requests(AsyncIterator[Any]):
     It replaces gRPC's own iterator, which keeps each request in memory until the next one arrives.
     """
 
-    def __init__(self, context: Context) -> None:
+    def __init__(
+        self, incoming: IncomingRequests, parse: Callable[[bytes], Any] | None, context: Context, call: OpenCall
+    ) -> None:
+        """Create the iterator. Call this in the task of the call's handler."""
+        self.peer = call.peer
+        self.method = call.method
+        self._incoming = incoming
+        self._parse = parse
         self._context = context
+        self._call = call
+        self._handler = asyncio.current_task()
+        self._is_aborted = False
 
     async def __anext__(self) -> Any:
-        if (request := await read_message(self._context)) is EOF:
+        incoming = self._incoming
+        incoming.readers[self] = None
+        try:
+            request = await read_message(self._context)
+        except AbortError:
+            if not self._is_aborted:
+                raise
+        finally:
+            incoming.readers.pop(self, None)
+        if self._is_aborted:
+            raise asyncio.CancelledError
+        if request is EOF:
             raise StopAsyncIteration
-        return request
+        incoming.arrived(self, len(request))
+        parsed = self._parse(request) if self._parse else request
+        if len(request) >= LARGE_BYTES:
+            incoming.check_if_due()
+        return parsed
+
+    def abort(self, error: ServiceError) -> bool:
+        """Send `error` as the call's status now, and cancel its handler as if the client had gone.
+
+        Return False, and do nothing, if the call is administrative or cannot be ended at this moment. An error that the
+        handler raised would reach gRPC several iterations of the event loop later, which can take seconds.
+        """
+        context = self._context
+        is_busy = isinstance(context, StreamContext) and context.is_sending_headers
+        if is_busy or self._call.kind in (None, CallKind.ADMINISTRATIVE) or not self._handler:
+            return False
+        self._is_aborted = True
+        status = as_status(error, self._call.request_id)
+        detach(asyncio.create_task(_send_status(context, status), eager_start=True))
+        self._handler.cancel()
+        return True
+
+
+async def _send_status(context: Context, status: grpc.Status) -> None:
+    try:
+        await context.abort_with_status(status)
+    except AbortError as error:
+        error.__traceback__ = None  # gRPC stores the error in the call, which would make a reference cycle.
 
 
 class _ResponseWriter:
@@ -118,6 +169,15 @@ class StreamContext:
         """Send a response."""
         return self.responses.write(response)
 
+    def read(self) -> Awaitable[Any]:
+        """Receive a request."""
+        return self._context.read()
+
+    @property
+    def is_sending_headers(self) -> bool:
+        """Whether the first response is being written. gRPC cannot send a status meanwhile."""
+        return self._writer.first_write is not None
+
     def set_headers(self, headers: Metadata) -> None:
         """Set the gRPC headers (initial metadata) to send with the stream's first response.
 
@@ -160,38 +220,42 @@ def shape_of(handler: Handler) -> str:
     return f"{_side(handler.request_streaming)}_{_side(handler.response_streaming)}"
 
 
-async def _all_requests(context: Context) -> Requests:
-    return Requests(context)
+async def _all_requests(requests: Requests) -> Requests:
+    return requests
 
 
-async def _single_request(context: Context) -> Any:
+async def _single_request(requests: Requests) -> Any:
     try:
-        request = await read_message(context)
+        return await requests.__anext__()
     except DecodeError:
         raise InvalidArgumentError("the request cannot be parsed: send the method's request message") from None
-    if request is EOF:
-        raise InvalidArgumentError("the call has no request: send one")
-    return request
+    except StopAsyncIteration:
+        raise InvalidArgumentError("the call has no request: send one") from None
 
 
 def _side(streaming: bool) -> str:
     return "stream" if streaming else "unary"
 
 
-def _unary(behavior: Behavior, receive: Receive, around: Around) -> Callable[[Any, Context], Awaitable[Any]]:
+def _unary(
+    behavior: Behavior, requests: OpenRequests, receive: Receive, around: Around
+) -> Callable[[Any, Context], Awaitable[Any]]:
     async def call(_: Any, context: Context) -> Any:
-        async with around(context):
-            response = behavior(await receive(context), context)
+        async with around(context) as open_call:
+            response = behavior(await receive(requests(context, open_call)), context)
             # An unimplemented method is a synchronous function of the generated base class.
             return await response if isawaitable(response) else response
 
     return call
 
 
-def _streaming(behavior: Behavior, receive: Receive, around: Around) -> Callable[[Any, Context], Awaitable[None]]:
+def _streaming(
+    behavior: Behavior, requests: OpenRequests, receive: Receive, around: Around
+) -> Callable[[Any, Context], Awaitable[None]]:
     async def call(_: Any, context: Context) -> None:
         async with around(context) as open_call, aclosing(StreamContext(context)) as stream:
-            responses = behavior(await receive(context), cast("Context", stream))
+            context = cast("Context", stream)
+            responses = behavior(await receive(requests(context, open_call)), context)
             if isawaitable(responses):
                 await responses
                 return

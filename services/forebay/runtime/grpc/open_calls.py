@@ -86,6 +86,7 @@ class OpenCall:
     origin: str = ""
     """Address of the client itself, which differs from `peer` if another pod has forwarded the call."""
     metadata: Mapping[str, str | bytes] = field(default_factory=dict, repr=False)
+    request_id: str = ""
     login: object = None
     """The user who made the call, as identified by its password, or None if the call has no login.
 

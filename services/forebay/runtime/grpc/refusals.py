@@ -23,6 +23,7 @@ DEGRADATIONS = {
     "TOO_MANY_STREAMS": "StreamLimit",
     "TOO_MANY_CALLS": "CallLimit",
     "NOT_READING": "ClientsNotReading",
+    "MEMORY_EXHAUSTED": "RequestsShed",
 }
 
 

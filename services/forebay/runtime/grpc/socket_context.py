@@ -7,9 +7,9 @@ from typing import Any, Protocol, runtime_checkable
 
 import grpc
 
-from forebay.runtime.grpc.interceptor import CallGuard, RpcStatus
+from forebay.runtime.grpc.interceptor import CallGuard
 from forebay.runtime.grpc.server import GrpcSettings
-from forebay.runtime.grpc.status import DETAILS_KEY
+from forebay.runtime.grpc.status import DETAILS_KEY, RpcStatus
 from forebay.runtime.network.address import Address
 
 

@@ -1,12 +1,13 @@
 """Converts between `ServiceError` and google.rpc.Status with error details (AIP-193)."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 from google.protobuf import any_pb2, duration_pb2
 from google.protobuf.message import DecodeError
 from google.rpc import error_details_pb2, status_pb2  # type: ignore[import-untyped]
-from grpc import StatusCode
+from grpc import Status, StatusCode
 from grpc.aio import AioRpcError
 
 from forebay.runtime.errors import FieldViolation, Resource, ServiceError, UnavailableError
@@ -148,3 +149,18 @@ DETAIL_READERS: list[tuple[Any, Callable[[ServiceError, any_pb2.Any], None]]] = 
     (error_details_pb2.RetryInfo, read_retry_info),
     (error_details_pb2.ResourceInfo, read_resource_info),
 ]
+
+
+@dataclass(frozen=True)
+class RpcStatus(Status):
+    """A gRPC status code with its message and trailing metadata, to pass to a context's `abort_with_status`."""
+
+    code: StatusCode
+    details: str
+    trailing_metadata: tuple[tuple[str, str | bytes], ...]
+
+
+def as_status(error: ServiceError, request_id: str) -> RpcStatus:
+    """Convert an error to the status that ends a call."""
+    status = to_status(error, request_id)
+    return RpcStatus(error.code, status.message, ((DETAILS_KEY, status.SerializeToString()),))

@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 
 from forebay.runtime.errors import ServiceError
+from forebay.runtime.grpc import incoming_requests
 from forebay.runtime.grpc.connections import close_connections
 from forebay.runtime.grpc.interceptor import CallGuard
 from forebay.runtime.grpc.open_calls import OpenCall
@@ -103,6 +104,17 @@ class StreamMonitor:
                 await asyncio.sleep(RESOURCE_SECONDS)
         finally:
             PROCESS.set_limit(0)
+
+    async def watch_requests(self, initial_limit: int) -> None:
+        """Keep the requests that gRPC is receiving within the process's memory limit, until cancelled.
+
+        `initial_limit` is the limit in the service's manifest. It applies if the service reports none.
+        """
+        incoming = self._guard.incoming
+        while True:
+            incoming.limit = self._memory_limit() or initial_limit
+            incoming.check()
+            await asyncio.sleep(incoming_requests.CHECK_SECONDS if incoming.is_watching else RESOURCE_SECONDS)
 
     def _not_reading(self, pressure: Pressure) -> list[str]:
         """Return the client connections to close under memory pressure, because they do not read their responses.

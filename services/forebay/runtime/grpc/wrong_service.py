@@ -9,7 +9,7 @@ import grpc
 
 from forebay.runtime.errors import WRONG_SERVICE, UnimplementedError
 from forebay.runtime.grpc.handlers import Context, Handler
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 
 OWNERS = {
     "forebay.store.v1.StoreService": "a Store",

@@ -12,7 +12,7 @@ from grpc.aio import EOF, AioRpcError, Metadata
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.errors import LeaseError, ServiceError
 from forebay.runtime.grpc.cancellation import failed
-from forebay.runtime.grpc.interceptor import as_status
+from forebay.runtime.grpc.status import as_status
 from forebay.runtime.leases.kube_api import ApiResponse
 from forebay.runtime.leases.kube_lease import NOTE
 

@@ -1,0 +1,43 @@
+"""A server learns from the kernel how much its connections have received, and can end a call that is reading."""
+
+import socket
+import sys
+
+import grpc
+import pytest
+from grpc.aio import AioRpcError
+
+from forebay.runtime import UnavailableError, from_rpc_error
+from forebay.runtime.grpc.connections import received_bytes
+from support.common.eventually import eventually
+
+pytestmark = pytest.mark.quick
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports it")
+def test_received_bytes_are_reported_by_the_address_of_the_peer():
+    with socket.create_server(("127.0.0.1", 0)) as listener, socket.create_connection(listener.getsockname()) as client:
+        server, (host, port) = listener.accept()
+        with server:
+            client.sendall(bytes(1234))
+            server.recv(1234, socket.MSG_WAITALL)
+            assert received_bytes()[f"{host}:{port}"] == 1234
+
+
+@pytest.mark.parametrize("method", ["Chat", "Write", "Collect", "Unary"])
+async def test_ended_call_gets_the_error_and_leaves_nothing_behind(host, client, method, caplog):
+    incoming, call = host._call_guard.incoming, client.chat(method)()
+    if method in ("Chat", "Write"):
+        await call.write(b"hello")
+        assert await call.read() == b"hello"
+    await eventually(lambda: incoming.readers)
+    (reader,) = incoming.readers
+    assert reader.abort(UnavailableError("too much at once", reason="MEMORY_EXHAUSTED"))
+    with pytest.raises(AioRpcError) as ended:
+        await call.read()
+    assert ended.value.code() is grpc.StatusCode.UNAVAILABLE
+    assert from_rpc_error(ended.value).reason == "MEMORY_EXHAUSTED"
+    await host._calls.wait_idle()
+    assert not incoming.readers
+    assert await client.call(b"again") == b"again"
+    assert not [record for record in caplog.records if record.levelname == "ERROR"]
