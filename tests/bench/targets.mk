@@ -22,6 +22,7 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.conduit_bench --rows defaults large round-trip fleet identities
 	$(BENCH) bench.conduit_grpc_bench
 	$(BENCH) bench.calls_bench
+	$(BENCH) bench.exchanges_bench
 	$(BENCH) bench.idle_bench
 	$(BENCH) bench.commands_bench
 	$(BENCH) bench.spark_bench --sizes 150000
@@ -37,6 +38,10 @@ bench-outfeed: venv ## Measure outfeed against innd and innfeed (root; SCALE=10 
 	@tests/bench/install.sh outfeed
 	@$(BENCH) bench.interpreter
 	$(BENCH) bench.outfeed_bench $(ARGS)
+
+.PHONY: bench-exchanges
+bench-exchanges: venv ## Measure each exchange type with 10 to 10,000 bindings; ARGS=--check fails on a miss
+	$(BENCH) bench.exchanges_bench $(ARGS)
 
 .PHONY: bench-tenants
 bench-tenants: venv ## Measure what the accounting of virtual hosts adds to a publish
