@@ -169,11 +169,13 @@ class Attachment:
             self._alarm(alarm)
 
     def _deaths(self, names: Iterable[str]) -> None:
+        ended = set()
         for name in names:
             if self.threads.pop(name, None) is not None:
                 self._switch.remove_thread(name, self.outlet)
                 self._switch.unknown_recipients.ended([name])
-                self._joined = {joined for joined in self._joined if joined[1] != name}
+                ended.add(name)
+        self._joined = {joined for joined in self._joined if joined[1] not in ended}
 
     def _leaving(self, leaving: bool) -> None:
         self.left = True

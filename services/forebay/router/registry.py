@@ -1,8 +1,9 @@
 """The directory of all Router threads (message endpoints) in this router's domain, and how to reach each one."""
 
-from bisect import bisect_left, bisect_right, insort
+from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import islice
 
 from forebay.router.outlet import Outlet
 
@@ -30,15 +31,16 @@ class ThreadRegistry:
     def __init__(self) -> None:
         self.entries: dict[str, ThreadRecord] = {}
         self._names: list[str] = []
-        """The thread names, sorted for pagination."""
+        """The thread names, sorted for pagination. Up to half of them can belong to removed threads."""
 
     def __len__(self) -> int:
         return len(self.entries)
 
     def add(self, entry: ThreadRecord) -> None:
         """Add a thread, replacing any other of its name."""
-        if entry.name not in self.entries:
-            insort(self._names, entry.name)
+        index = bisect_left(self._names, entry.name)
+        if self._names[index : index + 1] != [entry.name]:
+            self._names.insert(index, entry.name)
         self.entries[entry.name] = entry
 
     def remove(self, name: str, outlet: Outlet) -> bool:
@@ -47,7 +49,9 @@ class ThreadRegistry:
         if entry is None or entry.outlet is not outlet:
             return False
         del self.entries[name]
-        del self._names[bisect_left(self._names, name)]
+        # Deleting a name moves all later ones, so the end of a process with many threads would take quadratic time.
+        if len(self._names) > 2 * len(self.entries):
+            self._names = list(filter(self.entries.__contains__, self._names))
         return True
 
     def at(self, outlet: Outlet) -> list[ThreadRecord]:
@@ -57,7 +61,8 @@ class ThreadRegistry:
     def page(self, after: str, prefix: str, count: int) -> Iterator[ThreadRecord]:
         """Yield up to `count` threads whose names have the prefix and sort after `after`."""
         begin = max(bisect_left(self._names, prefix), bisect_right(self._names, after) if after else 0)
-        for name in self._names[begin : begin + count]:
+        names = map(self._names.__getitem__, range(begin, len(self._names)))
+        for name in islice(filter(self.entries.__contains__, names), count):
             if not name.startswith(prefix):
                 return
             yield self.entries[name]

@@ -298,3 +298,19 @@ async def test_send_to_the_thread_of_another_call_is_rejected(domain):
 
     with pytest.raises(AbortedError, match="has no handler"):
         await router.send(inbox.messages[0].sender, "second")
+
+
+@scenario()
+async def test_slow_check_of_a_call_lets_other_calls_go_on_and_sends_nothing_before_its_end(domain, monkeypatch):
+    monkeypatch.setattr("forebay.util.turns.TURN_SECONDS", 0)
+    [router], inbox = domain.routers, Inbox()
+    await domain.thread("billing", inbox)
+    await router.send("billing", "first")
+    messages = [pb.Message(name="long", fields={"n": {"integer": number}}) for number in range(100)]
+
+    long = asyncio.create_task(router.node.gateway.send(pb.SendRequest(recipient="billing", messages=messages), ()))
+    await asyncio.gather(long, router.send("billing", "short"))
+    await settle()
+
+    assert [message.name for message in inbox.messages[:2]] == ["first", "short"]
+    assert [message.fields["n"] for message in inbox.messages[2:]] == list(range(100))

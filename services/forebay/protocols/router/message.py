@@ -20,6 +20,8 @@ ENVELOPE_BYTES = 2048
 """Upper bound in bytes on the metadata that is sent with a message, such as addresses and sequence numbers."""
 MAX_MESSAGE_BYTES = (16 << 20) - 8192
 """Maximum encoded size of a message. The rest of gRPC's 16 MiB limit is left for its addresses and headers."""
+MAX_PARCEL_MESSAGES = 16_384
+"""Maximum number of messages in a received batch. Millions of empty ones would take gigabytes and many seconds."""
 
 _MESSAGE_FLAGS = ~(RETRANSMITTED | PROMPT_RECEIPT | MAY_DECLINE)
 """A bit mask that selects the flags which a recipient sees on a message.
@@ -247,17 +249,19 @@ def wrap_each(contents: list[bytes]) -> list[bytes]:
 def decode(parcel: pb.Parcel, deadline: float = 0.0) -> list[Message]:
     """Parse the messages in a received batch.
 
-    Raises `DecodeError` if they are malformed, or if their number differs from `parcel.count`.
+    Raises `DecodeError` if they are malformed or too many, or if their number differs from `parcel.count`.
     """
     flags = parcel.flags & _MESSAGE_FLAGS
     head = Header(parcel.sender, parcel.recipient, parcel.incarnation, parcel.ttl, flags, deadline)
     first = parcel.first
-    messages = [
-        Message(head, sequence, content.name, content.body, content, content.correlation)
-        for sequence, content in enumerate(pb.Messages.FromString(parcel.messages).messages, first)
-    ]
-    if len(messages) != parcel.count:
-        raise DecodeError(f"count is {parcel.count}, but it holds {len(messages)} messages")
+    if parcel.count > MAX_PARCEL_MESSAGES:
+        raise DecodeError(f"count is {parcel.count}: send at most {MAX_PARCEL_MESSAGES} messages in one parcel")
+    contents = pb.Messages.FromString(parcel.messages).messages
+    if len(contents) != parcel.count:
+        raise DecodeError(f"count is {parcel.count}, but it holds {len(contents)} messages")
     if max(first, parcel.floor) > _MAX_INT:
         raise DecodeError(f"its sequence numbers exceed {_MAX_INT}")
-    return messages
+    return [
+        Message(head, sequence, content.name, content.body, content, content.correlation)
+        for sequence, content in enumerate(contents, first)
+    ]

@@ -89,9 +89,9 @@ class Gateway:
 
     async def send(self, request: pb.SendRequest, principals: Principals) -> pb.SendResponse:
         """Serve a `Send` call: send its messages, and wait until all of them are acknowledged."""
-        contents = check_send(request)
+        check_send(request)
         async with self._sender(request, principals) as thread:
-            return await send(thread, request, contents)
+            return await send(thread, request)
 
     async def request(self, request: pb.RequestRequest, principals: Principals) -> pb.RequestResponse:
         """Send a request, and wait for its reply."""

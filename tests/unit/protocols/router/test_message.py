@@ -5,6 +5,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.errors import FieldTypeError
 from forebay.protocols.router.flags import Flag
 from forebay.protocols.router.message import (
+    MAX_PARCEL_MESSAGES,
     Header,
     Marker,
     Message,
@@ -95,3 +96,10 @@ def test_unknown_field_type_decodes_as_an_empty_string():
 @pytest.mark.parametrize(("fields", "correlation"), [({}, 0), ({"price": 7}, 0), ({}, 2**47)])
 def test_encoding_that_is_checked_against_the_limit_is_that_of_protobuf(name, body, fields, correlation):
     assert encode_checked(name, body, fields, correlation) == encode(name, body, fields, correlation)
+
+
+def test_parcel_with_too_many_messages_is_refused():
+    empty = encode("", b"", {})
+    assert len(decode(parcel(*[empty] * MAX_PARCEL_MESSAGES))) == MAX_PARCEL_MESSAGES
+    with pytest.raises(DecodeError, match="count is 16385: send at most 16384"):
+        decode(parcel(*[empty] * (MAX_PARCEL_MESSAGES + 1)))
