@@ -7,7 +7,7 @@ that wants it.
 import asyncio
 from bisect import bisect_right
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial, reduce
@@ -31,6 +31,7 @@ from forebay.runtime.byte_budget import ByteBudget
 from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.monitoring.throttled_log import DETAILED, HOURLY, ThrottledLog
 from forebay.util.cancellation import shielded
+from forebay.util.turns import Turn
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.peerfeed import Peerfeed
@@ -263,7 +264,7 @@ class Masterfeed:
     async def _offer(self, contents: Sequence[bytes], wire: bool, batch: Batch) -> list[IntakeResult]:
         # One batch at a time, so that the first reaches the disk early and the peers get their share of the event loop.
         async with self._judging:
-            for some in _slices(contents):
+            while some := _slice(contents, len(batch.verdicts)):
                 self._evaluate_batch(some, wire, batch)
                 if len(batch.verdicts) < len(contents):
                     await asyncio.sleep(0)
@@ -298,10 +299,15 @@ class Masterfeed:
         return found, result._replace(message_id=article.message_id)
 
     def _evaluate_batch(self, contents: Sequence[bytes], wire: bool, batch: Batch) -> None:
-        """Add a verdict on each article to the batch, together with the articles to store."""
-        limits, route, now = self.limits, self.routing.route, self._now()
+        """Add a verdict on each article to the batch, together with the articles to store.
+
+        This stops early if it takes long, as matching many unknown newsgroups against many peers' patterns does.
+        """
+        limits, route, now, turn = self.limits, self.routing.route, self._now(), Turn()
         pending, verdicts, named_ids = self._pending, batch.verdicts, batch.named_ids
         for content in contents:
+            if turn.is_over():
+                return
             try:
                 article = parse(content, limits=limits, wire=wire)
             except ArticleError as error:
@@ -437,13 +443,10 @@ def _rejected(content: bytes, error: ArticleError) -> IntakeResult:
     return IntakeResult(Verdict.REJECTED, error.reason, printable_id(stated_message_id(content)))
 
 
-def _slices(contents: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
-    """Split articles into slices of about `YIELD_BYTES`, and of at most `YIELD_ARTICLES` articles."""
-    first = 0
-    while some := contents[first : first + YIELD_ARTICLES]:
-        some = some[: bisect_right(list(accumulate(map(len, some))), YIELD_BYTES) + 1]
-        first += len(some)
-        yield some
+def _slice(contents: Sequence[bytes], first: int) -> Sequence[bytes]:
+    """Return about `YIELD_BYTES` of articles from the index `first` on, but at most `YIELD_ARTICLES` articles."""
+    some = contents[first : first + YIELD_ARTICLES]
+    return some[: bisect_right(list(accumulate(map(len, some))), YIELD_BYTES) + 1]
 
 
 def _bits(bitmap: int) -> list[int]:

@@ -11,6 +11,7 @@ import grpc
 from forebay.outfeed import withdrawal
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import IntakeResult, Verdict
+from forebay.outfeed.log.peer_numbers import MAX_PEERS
 from forebay.outfeed.masterfeed import Masterfeed, Recipients
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering import dead_letters as dead_letters_module
@@ -26,6 +27,7 @@ from forebay.runtime.errors import (
     NotFoundError,
     ResourceExhaustedError,
     UnavailableError,
+    invalid_field,
 )
 from forebay.runtime.grpc.handlers import send_heartbeats
 from forebay.runtime.grpc.interceptor import current_client
@@ -42,6 +44,10 @@ Context = grpc.aio.ServicerContext[Any, Any]
 
 MAX_CONCURRENT_BATCHES = 8
 """Maximum number of article batches from one Offer gRPC stream that are processed at the same time."""
+MAX_BATCH_ARTICLES = 200_000
+"""Maximum number of articles in one request. It is more than the valid ones that fit into 16 MiB."""
+ARTICLES_PER_TURN = 4096
+"""Number of a request's articles to unpack before yielding to the event loop."""
 RETRY_SECONDS = 5.0
 MIN_INTERVAL, MAX_INTERVAL = 0.1, 3600.0
 DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 100, 1000
@@ -196,6 +202,7 @@ class OutfeedServicer(OutfeedServiceServicer):
 
     def _select_peers(self, names: Sequence[str]) -> Iterable[Peer]:
         peers = _configured(self.peers)
+        _check_count("peers", len(names), MAX_PEERS)
         return [peers[name] for name in names] if names else peers
 
     def _status(self, peer: Peer) -> pb.PeerStatus:
@@ -231,11 +238,12 @@ class _OfferPipeline:
         """Start processing each batch as it arrives."""
         loop = asyncio.get_running_loop()
         async for request in requests:
+            _check_count("articles", len(request.articles), MAX_BATCH_ARTICLES)
             self._wants_heartbeats |= not request.articles
             self._unanswered += 1
             await self._slots.acquire()
             # The task must not hold the request, which is another copy of the articles.
-            self._work.put_nowait((request.first, loop.create_task(self._offer(*_unpack(request)))))
+            self._work.put_nowait((request.first, loop.create_task(self._offer(*await _unpack(request)))))
 
     async def _offer(self, contents: Sequence[bytes], recipients: Recipients) -> list[IntakeResult]:
         if not contents:  # A full disk must not end an idle stream.
@@ -268,10 +276,21 @@ class _OfferPipeline:
                 item[1].cancel()
 
 
-def _unpack(request: pb.OfferRequest) -> tuple[list[bytes], Recipients]:
-    articles = request.articles[:]
-    recipients = {index: article.peers[:] for index, article in enumerate(articles) if article.peers}
-    return [article.content for article in articles], recipients
+def _check_count(field: str, count: int, limit: int) -> None:
+    if count > limit:
+        raise invalid_field(field, f"has {count} items: send at most {limit} in one request")
+
+
+async def _unpack(request: pb.OfferRequest) -> tuple[list[bytes], Recipients]:
+    contents: list[bytes] = []
+    recipients: dict[int, Sequence[str]] = {}
+    for first in range(0, len(request.articles), ARTICLES_PER_TURN):
+        if first:
+            await asyncio.sleep(0)
+        articles = request.articles[first : first + ARTICLES_PER_TURN]
+        recipients |= {index: article.peers[:] for index, article in enumerate(articles, first) if article.peers}
+        contents += [article.content for article in articles]
+    return contents, recipients
 
 
 def _runs(first: int, results: Sequence[IntakeResult]) -> Iterator[pb.Verdict]:

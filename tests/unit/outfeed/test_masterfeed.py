@@ -400,6 +400,22 @@ async def test_concurrent_batches_are_checked_and_stored_in_arrival_order(intake
     assert intake.peers[0].names == ["a", "b", "c"]
 
 
+async def test_slow_routing_lets_other_tasks_run_but_no_batch_overtake(intake, monkeypatch):
+    monkeypatch.setattr("forebay.util.turns.TURN_SECONDS", 0)
+    route, steps = intake.masterfeed.routing.route, []
+
+    def slow_route(article):
+        steps.append("route")
+        asyncio.get_running_loop().call_soon(steps.append, "other")
+        return route(article)
+
+    intake.masterfeed.routing.route = slow_route
+    results = await asyncio.gather(offer(intake, *map(content, "abc")), offer(intake, content("c"), content("d")))
+    assert list(map(verdicts, results)) == [[ACCEPTED] * 3, [DUPLICATE, ACCEPTED]]
+    assert steps[:4] == ["route", "other"] * 2
+    assert intake.peers[0].names == [*"abcd"]
+
+
 async def test_check_defers_an_article_that_is_being_written(intake):
     asked = [message_id(name) for name in ("new", "arriving", "old")]
     await offer(intake, content("old"))

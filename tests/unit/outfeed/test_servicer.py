@@ -9,7 +9,15 @@ from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import IntakeResult, Verdict
 from forebay.outfeed.peering.peer import PAUSED_BY_CALL
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.servicer import MAX_CONCURRENT_BATCHES, MAX_PAGE_SIZE, OutfeedServicer, _runs, explanation
+from forebay.outfeed.servicer import (
+    ARTICLES_PER_TURN,
+    MAX_BATCH_ARTICLES,
+    MAX_CONCURRENT_BATCHES,
+    MAX_PAGE_SIZE,
+    OutfeedServicer,
+    _runs,
+    explanation,
+)
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime.errors import (
     FailedPreconditionError,
@@ -140,6 +148,49 @@ async def test_offer_limits_the_number_of_concurrent_batches(servicer, intake):
         intake.open(*[index for index, gate in enumerate(intake.gates) if not gate.done()])
         await settle()
     await work
+
+
+async def single(request):
+    yield request
+
+
+async def test_large_batch_is_unpacked_in_turns_with_its_order_and_recipients(servicer):
+    count, offers, turns = 3 * ARTICLES_PER_TURN + 1, [], []
+
+    async def offer(contents, *, wire, recipients):
+        offers.append((contents, recipients, len(turns)))
+        return [ACCEPTED] * len(contents)
+
+    async def count_turns():
+        while True:
+            turns.append(None)
+            await asyncio.sleep(0)
+
+    servicer.masterfeed.offer = offer
+    articles = [pb.Article(content=b"%d" % number) for number in range(count)]
+    articles[-1].peers.append("east")
+    counting = asyncio.create_task(count_turns())
+    for some in (articles[:1], articles):
+        turns.clear()
+        await gather(servicer.Offer(single(pb.OfferRequest(articles=some)), None), [])
+    counting.cancel()
+
+    [(_, _, few), (contents, recipients, many)] = offers
+    assert (contents, recipients) == ([article.content for article in articles], {count - 1: ["east"]})
+    assert many >= few + 3
+
+
+async def test_request_with_too_many_articles_is_refused(servicer, intake):
+    request = pb.OfferRequest.FromString(pb.OfferRequest(articles=[{}]).SerializeToString() * (MAX_BATCH_ARTICLES + 1))
+    with pytest.raises(InvalidArgumentError, match=r"articles.* 200001 items: send at most 200000"):
+        await gather(servicer.Offer(single(request), None), [])
+    assert intake.offered == []
+
+
+async def test_listing_refuses_more_names_than_there_can_be_peers(configured):
+    assert len((await configured.ListPeers(pb.ListPeersRequest(peers=["a"] * 2040), None)).peers) == 2040
+    with pytest.raises(InvalidArgumentError, match=r"peers.* 2041 items"):
+        await configured.ListPeers(pb.ListPeersRequest(peers=["a"] * 2041), None)
 
 
 async def test_empty_offer_stream_ends_without_responses(servicer):
