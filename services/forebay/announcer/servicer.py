@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import binascii
 from heapq import nsmallest
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 import grpc
@@ -35,6 +37,8 @@ RETRY_SECONDS = 5.0
 MAX_BATCH_SIZE = 1000
 """Maximum number of announces or info hashes per request."""
 DEFAULT_PAGE_SIZE, MAX_PAGE_SIZE = 100, 1000
+HASHES_PER_TURN = 50_000
+"""Number of swarms that a listing examines before it lets other tasks run. They take about ten milliseconds."""
 MAX_PEER_BYTES = 75
 """Upper estimate of the bytes that one peer takes in a gRPC response.
 
@@ -103,7 +107,7 @@ class AnnouncerServicer(AnnouncerServiceServicer):
         """Return one page of swarms."""
         table, size = self._require_tracker().table, page_size(request.page_size)
         after = page_token(request.page_token)
-        page = nsmallest(size, (info_hash for info_hash in table.hashes() if info_hash > after))
+        page = await _first_after(after, table.hashes(), size)
         token = page[-1].hex() if len(page) == size else ""
         swarms = [messages.swarm(info_hash, table.stats(info_hash)) for info_hash in page]
         return pb.ListSwarmsResponse(swarms=swarms, next_page_token=token, total=len(table))
@@ -112,6 +116,16 @@ class AnnouncerServicer(AnnouncerServiceServicer):
         if self.tracker is None:
             raise UnavailableError("the service has no valid configuration yet", retry_after=RETRY_SECONDS)
         return self.tracker
+
+
+async def _first_after(after: bytes, hashes: list[bytes], count: int) -> list[bytes]:
+    """Return the `count` lowest of `hashes` above `after`, in order. Other tasks run during a long search."""
+    page: list[bytes] = []
+    for start in range(0, len(hashes), HASHES_PER_TURN):
+        if start:
+            await asyncio.sleep(0)
+        page = nsmallest(count, chain(page, filter(after.__lt__, hashes[start : start + HASHES_PER_TURN])))
+    return page
 
 
 def list_forwarders(tracker: Tracker, wall: float) -> list[pb.Forwarder]:

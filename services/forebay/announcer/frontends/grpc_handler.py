@@ -10,6 +10,7 @@ from forebay.announcer.frontends.announce_handler import RequestCounters
 from forebay.announcer.messages import read_announce
 from forebay.announcer.wire.peer_messages import encode_peers
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
+from forebay.util.turns import Turn
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -34,8 +35,12 @@ class GrpcHandler:
         Announces that have to wait for peers from upstream trackers wait concurrently.
         """
         backpressure = self._handler.backpressure
-        answers = []
+        loop, turn, answers = asyncio.get_running_loop(), Turn(), []
         for request in requests:
+            if turn.is_over():
+                began = loop.time()
+                await asyncio.sleep(0)
+                now, turn = now + loop.time() - began, Turn()
             if backpressure.pause:
                 now += await backpressure.wait()
             answers.append(self.announce(request, caller, now))
