@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_left, insort
+from collections import Counter
 from itertools import chain
 from typing import TYPE_CHECKING
 
@@ -131,9 +132,11 @@ class _Patterns:
 
     def candidates(self, uri: str) -> Iterator[str]:
         """Yield the patterns that may match a URI without wildcards."""
-        for gram in _grams(uri):
-            yield from self._by_gram.get(gram, ())
-        yield from self._loose.compatible(uri)[1]
+        if self._by_gram:
+            for gram in self._by_gram.keys() & _grams(uri):
+                yield from self._by_gram[gram]
+        if self._loose:
+            yield from self._loose.compatible(uri)[1]
 
     def pattern_candidates(self, uri: str) -> Iterator[str]:
         """Return the stored patterns that may match some of the same URIs as the pattern `uri`."""
@@ -170,6 +173,9 @@ class AffixIndex:
         self._prefixes = _SortedKeys()
         self._suffixes = _SortedKeys()
 
+    def __bool__(self) -> bool:
+        return bool(self._prefixes.lengths)
+
     def add(self, uri: str) -> None:
         """Add a URI or pattern."""
         self._prefixes.add(literal_prefix(uri), uri)
@@ -196,6 +202,8 @@ class _SortedKeys:
     """A multimap from string keys to URIs. The keys are kept sorted, so they can be searched by prefix."""
 
     def __init__(self) -> None:
+        self.lengths: Counter[int] = Counter()
+        """The number of keys of each length. A search tries only the prefixes of these lengths."""
         self._order: list[str] = []
         self._uris: dict[str, set[str]] = {}
 
@@ -204,6 +212,7 @@ class _SortedKeys:
         if uris is None:
             uris = self._uris[key] = set()
             insort(self._order, key)
+            self.lengths[len(key)] += 1
         uris.add(uri)
 
     def remove(self, key: str, uri: str) -> None:
@@ -212,6 +221,9 @@ class _SortedKeys:
         if not uris:
             del self._uris[key]
             del self._order[bisect_left(self._order, key)]
+            self.lengths[len(key)] -= 1
+            if not self.lengths[len(key)]:
+                del self.lengths[len(key)]
 
     def compatible(self, key: str) -> tuple[int, Iterator[str]]:
         """Find the URIs whose key starts with `key`, or is itself a prefix of `key`.
@@ -219,6 +231,6 @@ class _SortedKeys:
         Return their number and an iterator over them.
         """
         start, stop = bisect_left(self._order, key), bisect_left(self._order, key + _AFTER_ALL)
-        shorter = [part for length in range(len(key)) if (part := key[:length]) in self._uris]
+        shorter = [part for length in self.lengths if length < len(key) and (part := key[:length]) in self._uris]
         groups = [self._uris[found] for found in shorter + self._order[start:stop]]
         return sum(map(len, groups)), chain.from_iterable(groups)

@@ -109,3 +109,28 @@ def test_index_lookup_tests_only_a_fraction_of_the_entries(
     tested, matched = cost_of(plant, query)
     assert matched == found
     assert tested <= max_tested
+
+
+@pytest.mark.parametrize("patterns", [[], ["/**"], ["/a*", "*b"]])
+def test_lookup_of_a_uri_takes_no_step_for_each_of_its_characters_beside_short_patterns(patterns: list[str]):
+    index: UriIndex[str] = UriIndex()
+    for pattern in patterns:
+        index.add(pattern, pattern)
+
+    def steps(uri: str) -> int:
+        count = 0
+
+        def counted(*_: object) -> object:
+            nonlocal count
+            count += 1
+            return counted
+
+        previous = sys.gettrace()
+        sys.settrace(counted)
+        try:
+            list(index._patterns.candidates(uri))
+        finally:
+            sys.settrace(previous)
+        return count
+
+    assert steps("/x" + "y" * 200) == steps("/xyyyy")
