@@ -19,6 +19,7 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
 	$(BENCH) bench.announcer_bench --seconds 1 --rounds 7 --rivals opentracker --rows grpc
 	$(BENCH) bench.router_bench --rows request tcp-request grpc-request calls-request router grpc calls calls-group calls-pool
+	$(BENCH) bench.router_bench --rounds 5 --rows release-pool release-pool-4 release-calls-pool release-calls-1024
 	$(BENCH) bench.conduit_bench --rows defaults large round-trip fleet identities
 	$(BENCH) bench.conduit_grpc_bench
 	$(BENCH) bench.calls_bench
@@ -116,7 +117,7 @@ bench-idle: venv ## Measure each service beside 2,000 idle clients, and a Condui
 	$(BENCH) bench.idle_bench $(ARGS)
 
 .PHONY: bench-router
-bench-router: venv ## Measure router against nats-server (SCALE=10 for the full sizes)
+bench-router: venv ## Measure router against nats-server and the last release (SCALE=10 for the full sizes)
 	$(BENCH) bench.router_bench $(ARGS)
 
 .PHONY: bench-shovel
