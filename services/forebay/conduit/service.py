@@ -25,12 +25,12 @@ from forebay.conduit.spilling.owners import parse_owner
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.runtime.base_service import NOT_CONFIGURED
-from forebay.runtime.ending import hand_over
 from forebay.runtime.errors import FieldViolation
 from forebay.spill import Spill, SpillError
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
 from forebay.spill.service import SpillingService
+from forebay.util.ending import hand_over
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -20,7 +20,6 @@ from forebay.router.socket_listeners import Connection, SocketListeners
 from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
-from forebay.runtime.ending import hand_over, until
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.handlers import send_heartbeats
@@ -30,6 +29,7 @@ from forebay.runtime.grpc.response_size import (
     split,
 )
 from forebay.runtime.security.access import Caller
+from forebay.util.ending import hand_over, until
 
 if TYPE_CHECKING:
     from forebay.router.attachment import Attachment

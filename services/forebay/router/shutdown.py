@@ -12,7 +12,7 @@
 import asyncio
 
 from forebay.router.node import RouterNode
-from forebay.runtime.ending import hand_over, until
+from forebay.util.ending import hand_over, until
 
 WORK_SHARE = 0.8
 """The fraction of the shutdown grace period in which subscribers and running calls may finish their work."""

@@ -8,8 +8,8 @@ from forebay.client import ConsumeSettings, Store
 from forebay.client.store import consumer as consumer_module
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import BackoffSettings, UnavailableError
-from forebay.runtime.ending import UNFINISHED
 from forebay.runtime.grpc.status import as_status
+from forebay.util.ending import UNFINISHED
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 

@@ -10,7 +10,7 @@ import pytest
 from forebay.client import ClosedError, Store, make_message
 from forebay.client.sync import SyncStore
 from forebay.runtime import UnauthenticatedError
-from forebay.runtime.ending import UNFINISHED
+from forebay.util.ending import UNFINISHED
 from integration.client.scripted_store import ScriptedStore, serving
 from support.client.fake_store import FakeStore
 from support.common.eventually import eventually

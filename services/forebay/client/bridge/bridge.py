@@ -18,8 +18,8 @@ from forebay.client.bridge.zenoh_session import ZenohSession
 from forebay.client.conduit import Node, Subscription
 from forebay.protocols.conduit.errors import SampleTooLargeError, WindowFullError
 from forebay.protocols.conduit.uri.pattern import Pattern
-from forebay.runtime.ending import hand_over
 from forebay.util.cancellation import clean_up
+from forebay.util.ending import hand_over
 from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:

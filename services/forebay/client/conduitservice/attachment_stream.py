@@ -17,8 +17,8 @@ from forebay.client.retrying import RETRYABLE_CODES, StreamRetry
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import BackoffSettings, ServiceError, SystemClock, from_rpc_error
-from forebay.runtime.ending import EndSignal
 from forebay.runtime.grpc.cancellation import cancellable, failed, raise_if_interrupted
+from forebay.util.ending import EndSignal
 from forebay.util.library_log import LibraryLogger
 
 BACKOFF = BackoffSettings(0.2, 2.0)

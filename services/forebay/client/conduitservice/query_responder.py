@@ -12,10 +12,10 @@ from forebay.client.handshake import handshake
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import from_rpc_error
-from forebay.runtime.ending import log_unfinished
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.util.callbacks import awaited
+from forebay.util.ending import log_unfinished
 from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import refuse_text
 

@@ -22,8 +22,8 @@ from forebay.client.secret import read_secret
 from forebay.runtime import DeadlineExceededError
 from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
 from forebay.runtime.closing import Closing
-from forebay.runtime.ending import is_successful
 from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
+from forebay.util.ending import is_successful
 
 T = TypeVar("T")
 

@@ -14,9 +14,9 @@ from forebay.client.errors import ClientError
 from forebay.client.sync.background import LOOP
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
-from forebay.runtime.ending import HANDOVER_SECONDS
 from forebay.runtime.errors import ForebayError
 from forebay.util.cancellation import detach
+from forebay.util.ending import HANDOVER_SECONDS
 from forebay.util.library_log import LibraryLogger
 
 REMEDY = "keep the publisher, and use `deliver` or `drained`"

@@ -28,9 +28,9 @@ from forebay.router.links.neighbors import NeighborTable
 from forebay.router.outlet import Outlet
 from forebay.router.processes import ProcessTable
 from forebay.router.switch import Switch
-from forebay.runtime.ending import hand_over, until
 from forebay.runtime.errors import PermissionDeniedError, ServiceError
 from forebay.util.cancellation import shielded
+from forebay.util.ending import hand_over, until
 
 DEFAULT_NAME = "rpc"
 IDLE_SECONDS = 60.0

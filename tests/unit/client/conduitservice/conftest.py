@@ -6,7 +6,7 @@ import pytest
 
 from forebay.client.conduitservice import Attachment, attachment_stream
 from forebay.runtime import BackoffSettings
-from forebay.runtime.ending import hand_over
+from forebay.util.ending import hand_over
 from unit.client.conduitservice.fake_node import FakeNode
 
 

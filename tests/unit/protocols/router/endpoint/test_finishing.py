@@ -14,7 +14,7 @@ from forebay.client.router import (
     ThreadEndedError,
 )
 from forebay.protocols.router.endpoint.thread_state import FINISHING
-from forebay.runtime.ending import UNFINISHED, until
+from forebay.util.ending import UNFINISHED, until
 from support.router.threads import Inbox, undelivered
 from support.router.virtual import now, scenario, settle
 
