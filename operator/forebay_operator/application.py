@@ -11,7 +11,10 @@ from typing import Any
 
 import structlog
 
-from forebay.runtime import Address, BackoffSettings, Supervisor, SystemClock
+from forebay.common.backoff import BackoffSettings
+from forebay.common.clock import SystemClock
+from forebay.common.network.address import Address
+from forebay.runtime import Supervisor
 from forebay.runtime.monitoring.metrics import make_registry
 from forebay.runtime.signals import Signals
 from forebay_operator.crd_check import CrdCheck

@@ -11,7 +11,7 @@ from typing import Any
 import kopf
 import uvloop
 
-from forebay.util.cancellation import shielded
+from forebay.common.cancellation import shielded
 from forebay_operator.kube import Kind
 from forebay_operator.kube.client import PAGE_SIZE
 from forebay_operator.kube.kinds import (

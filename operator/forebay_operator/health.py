@@ -8,7 +8,9 @@ import structlog
 from aiohttp import web
 from prometheus_client import CollectorRegistry
 
-from forebay.runtime import Address, AddressError, Clock
+from forebay.common.clock import Clock
+from forebay.common.errors import AddressError
+from forebay.common.network.address import Address
 from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.runtime.monitoring.metrics import rendered
 from forebay.runtime.network.dual_stack import dualstack_socket

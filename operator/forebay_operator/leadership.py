@@ -7,7 +7,9 @@ from collections.abc import Mapping
 from random import Random
 from typing import Any
 
-from forebay.runtime import Clock, KubeLease, Lease, LeaseError
+from forebay.common.clock import Clock
+from forebay.common.errors import LeaseError
+from forebay.runtime import KubeLease, Lease
 from forebay.runtime.leases.kube_api import ApiResponse
 from forebay_operator.errors import KubeError
 from forebay_operator.kube import KubeClient

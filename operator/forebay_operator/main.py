@@ -13,12 +13,18 @@ os.environ.setdefault("GRPC_ENABLE_FORK_SUPPORT", "false")
 import typer
 import uvloop
 
-from forebay.runtime import Address, ForebayError, parse_address
+from forebay.common.errors import ForebayError
+from forebay.common.extras import install_hint
+from forebay.common.field_descriptions import omit_descriptions
+from forebay.common.network.address import Address, parse_address
+from forebay.runtime.command_line import (
+    CONTEXT_SETTINGS,
+    VersionOption,
+    hide_python_types,
+    import_structlog_without_rich,
+)
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.python_gc import tune_garbage_collector
-from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_python_types, import_structlog_without_rich
-from forebay.util.extras import install_hint
-from forebay.util.field_descriptions import omit_descriptions
 from forebay_operator.errors import OperatorError, SettingsFileError
 
 HELP = """Run the Kubernetes operator, which turns Forebay's custom resources into running services.

@@ -6,9 +6,9 @@ from prometheus_client import CollectorRegistry, Counter, Histogram
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
-from forebay.api.archive_job import archive_metrics
+from forebay.api.jobs.archive_job import archive_metrics
+from forebay.api.jobs.stored_bytes import stored_bytes_by_backlog, total_stored_bytes
 from forebay.api.v1alpha1.status import ArchiveProgress
-from forebay.util.stored_bytes import stored_bytes_by_backlog, total_stored_bytes
 from forebay_operator.body import Body, identity_of, is_terminating
 from forebay_operator.compactions import RunCounts, State
 from forebay_operator.compactions.backups import BackupHealth

@@ -9,7 +9,8 @@ from enum import IntEnum
 from random import Random
 from typing import NamedTuple
 
-from forebay.runtime import Backoff, BackoffSettings, Clock
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.clock import Clock
 
 
 class Key(NamedTuple):

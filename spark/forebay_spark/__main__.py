@@ -2,7 +2,7 @@
 
 Each job is a module in `forebay_spark.jobs` that is listed in `JOBS`. The module's docstring is the job's help text,
 and its function `run(options, spark)` runs the job. The job's command-line options are declared in
-`forebay.util.spark_options`.
+`forebay.api.jobs.spark_options`.
 
 A job's module may also define these functions:
 
@@ -20,9 +20,9 @@ from dataclasses import replace
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Protocol
 
-from forebay.runtime import ForebayError
-from forebay.util.extras import install_hint
-from forebay.util.spark_options import COMMON_OPTIONS, JOB_OPTIONS
+from forebay.api.jobs.spark_options import COMMON_OPTIONS, JOB_OPTIONS
+from forebay.common.errors import ForebayError
+from forebay.common.extras import install_hint
 from forebay_spark.errors import OptionError
 from forebay_spark.job_parser import add_options
 from forebay_spark.runtime.connect import is_client_only

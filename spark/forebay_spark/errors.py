@@ -1,7 +1,7 @@
 """Exceptions raised by the Spark jobs."""
 
-from forebay.runtime import ForebayError
-from forebay.runtime.object_storage.errors import StorageError as StorageError
+from forebay.common.errors import ForebayError
+from forebay.common.object_storage.errors import StorageError as StorageError
 
 SHARING_REMEDY = "mount the same volume at the same path on the driver and on every executor"
 

@@ -1,11 +1,11 @@
-"""Adds a Spark job's command-line options, as defined in `forebay.util.spark_options`, to its argument parser."""
+"""Adds a Spark job's command-line options, as defined in `forebay.api.jobs.spark_options`, to its argument parser."""
 
 from argparse import ArgumentParser
 from collections.abc import Callable, Iterable
 from pkgutil import resolve_name
 from typing import Any
 
-from forebay.util.spark_options import Kind, Option
+from forebay.api.jobs.spark_options import Kind, Option
 from forebay_spark.runtime import arguments
 
 _PARSERS: dict[Kind, Callable[[str], object] | str] = {

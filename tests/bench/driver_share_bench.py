@@ -19,7 +19,7 @@ import pyarrow.compute as pc
 from bench.common import MIB, scratch_directory
 from bench.spark_bench import filled, judged
 from bench.spark_jobs import warmed_up, watch
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive.columns import conform, file_schema, full_schema
 from forebay_spark.archive.delta.actions import add_action
 from forebay_spark.archive.delta.log import create_table

@@ -17,7 +17,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from bench.common import ratio_line, scratch_directory
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive.columns import TIMESTAMP, conform, file_schema, full_schema
 from forebay_spark.archive.delta.actions import add_action
 from forebay_spark.archive.delta.log import create_table

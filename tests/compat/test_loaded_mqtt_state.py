@@ -3,9 +3,9 @@
 import pytest
 
 from forebay.cli.migrate.mosquitto import read_database
+from forebay.common.clock import SystemClock
 from forebay.migration.mosquitto.counts import Account
 from forebay.migration.mosquitto.migration import Migration
-from forebay.runtime import SystemClock
 from support.peers.mosquitto_state import connect
 from support.store.from_mosquitto import EVERYTHING, RECORDED, add_devices
 from support.store.recorded_data import extract

@@ -6,7 +6,7 @@ import pyarrow as pa
 import pytest
 from google.protobuf.descriptor_pb2 import FieldDescriptorProto, FileDescriptorSet
 
-from forebay.api.message_type import MessageType
+from forebay.api.jobs.message_type import MessageType
 from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
 from forebay_spark.bodies.parsing import parse_bodies
 from support.common.environment import DATA

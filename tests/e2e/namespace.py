@@ -13,7 +13,8 @@ from grpc.aio import Channel
 from e2e.cluster import Body, Cluster, until
 from forebay.client import AnnouncerClient, OutfeedClient
 from forebay.client.router import RouterClient
-from forebay.runtime import CertificateDirectory, ChannelSettings, ClientChannel
+from forebay.common.grpc.channel import ChannelSettings, ClientChannel
+from forebay.common.security.certificates import CertificateDirectory
 from support.common.certificate_authority import mount
 from support.kube.access import program
 

@@ -10,7 +10,7 @@ from e2e.cluster import Cluster, until
 from e2e.namespace import ClusterNamespace, condition
 from e2e.release import Release
 from forebay.client import Store
-from forebay.runtime.errors import PermissionDeniedError
+from forebay.common.errors import PermissionDeniedError
 from support.common.certificate_authority import mount
 from support.common.environment import CHECKOUT
 from support.kube.operator_namespace import resource

@@ -16,17 +16,19 @@ from forebay.announcer.upstream.response_parser import parse_response
 from forebay.announcer.wire import http_query, udp_packet
 from forebay.api import ManifestError
 from forebay.api.device_keys import common_keys, parse_key_file
-from forebay.api.document import parse_documents
+from forebay.api.files.document import parse_documents
+from forebay.api.jobs.message_type import load_message_type
+from forebay.api.jobs.table_schema import format_schema, parse_schema
 from forebay.api.kubectl_forms import adopt_kubectl_forms
 from forebay.api.manifests import read_object
-from forebay.api.message_type import load_message_type
 from forebay.api.password_file import parse_password_file, shorten_hashes
 from forebay.api.quantities import parse_duration, parse_size
-from forebay.api.table_schema import format_schema, parse_schema
 from forebay.cli.channel.lines import read_line
 from forebay.cli.errors import InputError
 from forebay.cli.options import ArticleForm
 from forebay.cli.outfeed.article_formats import ArticleFormatError, split_articles
+from forebay.common.errors import AddressError, ServiceError
+from forebay.common.network.address import parse_address
 from forebay.console import formats, forms, widgets
 from forebay.console.guard import Guard
 from forebay.console.kinds.outfeed import article_bytes
@@ -53,9 +55,7 @@ from forebay.protocols.conduit.wire.authentication import OVERHEAD
 from forebay.protocols.conduit.wire.messages import Data
 from forebay.protocols.router import message
 from forebay.protocols.router.endpoint.frames import FrameError, FrameSplitter
-from forebay.runtime import AddressError, parse_address
 from forebay.runtime.config.parts import ReceivedParts
-from forebay.runtime.errors import ServiceError
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.redis.address import parse_url
 from forebay.store.amqp_codec import fields as amqp_fields

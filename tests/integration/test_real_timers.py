@@ -13,10 +13,10 @@ from grpc.aio import AioRpcError
 
 from forebay.backup.image import RETAINED
 from forebay.client.conduit import ConduitNodeSettings, Node
+from forebay.common.grpc.limits import keepalive_options
 from forebay.console.source import Endpoint
 from forebay.pb.store.v1.store_pb2 import PublishRequest
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime.grpc.limits import keepalive_options
 from integration.cli.command import BackgroundCommand
 from integration.spill.conftest import connect
 from support.backup import stalled_stream

@@ -140,7 +140,7 @@ def test_spark_extra_runs_the_jobs_and_the_connector_on_its_own_java(installed, 
     python = write_python_wrapper(installed.directory, installed.directory / "venv/bin/python")
     installed.environment["PYSPARK_PYTHON"] = str(python)
     light_python = install_executor(installed, client_wheel)
-    hint = installed(f"{light_python} -c 'from forebay.util.extras import *; print(install_hint(\"aws\"))'").stdout
+    hint = installed(f"{light_python} -c 'from forebay.common.extras import *; print(install_hint(\"aws\"))'").stdout
     assert "botocore" in hint
     installed.environment["LIGHT_PYTHON"] = str(write_python_wrapper(installed.directory / "executor", light_python))
     with TemporaryStore(["orders", "clicks", "readings"]) as server, SyncStore(server.address) as store:

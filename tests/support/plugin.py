@@ -117,7 +117,7 @@ def pytest_runtest_setup() -> None:
 def _default_fork_support_in_subprocesses() -> None:
     """Let gRPC and the clients read the variable, which they do once, and then remove it."""
     import_module("grpc").insecure_channel("unix:unused").close()
-    import_module("forebay.runtime.grpc.process_checks")
+    import_module("forebay.common.grpc.process_checks")
     del os.environ["GRPC_ENABLE_FORK_SUPPORT"]
 
 

@@ -6,9 +6,9 @@ from unittest.mock import AsyncMock, Mock
 
 from forebay.announcer.forwarding.backpressure import Backpressure
 from forebay.announcer.tracker import Tracker
+from forebay.common.grpc.heartbeats import HeartbeatWriter
 from forebay.conduit.configured_peers import ConfiguredPeers
 from forebay.router.settings import RouterSettings
-from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from forebay.store.amqp.unused_prefetch import UnusedPrefetch
 from support.common.environment import CHECKOUT
 from support.common.fake_clock import FakeClock
@@ -16,7 +16,7 @@ from support.common.loop_time import seconds_until
 from unit.router.switches import attach, make_switch, parcel
 
 LIMITS = {
-    "protocols.jobs:MAX_NAMED_JOBS": "(queues.md#reservations) | {:,}.",
+    "protocols.store.jobs:MAX_NAMED_JOBS": "(queues.md#reservations) | {:,}.",
     "store.broker.undo_copies:MAX_LEVELS": "of deleted queues | {:,}.",
     "store.grpc.publish_stream:MAX_UNCONFIRMED": "on one gRPC stream | {:,} messages",
     "store.queueing.claims.expired_positions:MAX_BLOCKS": "that a queue records | {:,}.",

@@ -14,7 +14,7 @@ from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay_operator.certificates.issuing import CLOCK_SKEW, LEAF_LIFETIME, Signer, new_leaf, new_signer
 from forebay_operator.errors import AuthorityError
 

@@ -8,7 +8,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from forebay.api.access.series import Series
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay.runtime.security.peer_certificates import parse_peer_certificate
 from forebay_operator.certificates.authority import Authority, in_renewal_window
 from forebay_operator.certificates.issuing import LEAF_LIFETIME

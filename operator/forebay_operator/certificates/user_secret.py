@@ -7,7 +7,7 @@ from datetime import datetime
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding, load_pem_private_key
 
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates, covers, dns_names
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates, covers, dns_names
 from forebay_operator.certificates.authority import Authority
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from itertools import takewhile
 
-from forebay.api.archive_job import STEADY_UPTIME, restart_delay
+from forebay.api.jobs.archive_job import STEADY_UPTIME, restart_delay
 from forebay.api.v1alpha1 import CompactionSpec
 from forebay.api.v1alpha1.status import ArchiveProgress, ArchiveQueueProgress
 from forebay_operator.compactions.run import Run, newest_first

@@ -4,8 +4,8 @@ import posixpath
 from pathlib import PurePosixPath
 
 from forebay.api.v1alpha1 import CompactionSpec, Job, TargetKind
-from forebay.util.bucket_uris import is_in_bucket
-from forebay.util.sizes import GIBIBYTE, MEBIBYTE
+from forebay.common.bucket_uris import is_in_bucket
+from forebay.common.sizes import GIBIBYTE, MEBIBYTE
 
 _STORE, _OUTCOME_LOG = "forebay.store.v1.StoreService", "forebay.outfeed.v1.OutcomeLogService"
 _METHODS = {

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from forebay.api.archive_claim import CLAIM_PREFIX
+from forebay.api.jobs.archive_claim import CLAIM_PREFIX
 from forebay.pb.store.v1 import store_pb2
 from forebay.runtime import Degradation
 from forebay_operator.body import Body, name_of

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from forebay.api import Violation
 from forebay.api.annotations import PAUSED as PAUSED_ANNOTATION
 from forebay.api.manifests import read_object
+from forebay.common.errors import FieldViolation
 from forebay.pb.outfeed.v1 import outfeed_pb2
-from forebay.runtime import FieldViolation
 from forebay_operator.body import Body
 
 if TYPE_CHECKING:

@@ -4,10 +4,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
-from forebay.api.table_schema import HIGH_MISFIT_PERCENT, misfit_percent
+from forebay.api.jobs.table_schema import HIGH_MISFIT_PERCENT, misfit_percent
 from forebay.api.v1alpha1 import CompactionSpec
 from forebay.api.v1alpha1.status import ArchiveProgress, ArchiveQueueProgress
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 from forebay_operator.body import Body
 from forebay_operator.compactions import Run, Schedule, State, Trigger, newest_first
 from forebay_operator.compactions.continuous import REPORT_TIMEOUT, DriverReport, restart_time

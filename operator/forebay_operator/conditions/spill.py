@@ -5,10 +5,7 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from forebay.api.v1alpha1.status import MAX_BACKLOG_NAME
-from forebay.runtime.service import LISTED_BACKLOGS
-from forebay.util.sizes import KIBIBYTE
-from forebay.util.spill_usage import (
+from forebay.api.spill_usage import (
     FILLING_PERCENT,
     FILLING_REASON,
     REWRITE_REASON,
@@ -17,6 +14,9 @@ from forebay.util.spill_usage import (
     combined_usage,
     describe_filling,
 )
+from forebay.api.v1alpha1.status import MAX_BACKLOG_NAME
+from forebay.common.sizes import KIBIBYTE
+from forebay.runtime.service import LISTED_BACKLOGS
 from forebay_operator.body import Body
 from forebay_operator.conditions.common import (
     FALSE,

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import TYPE_CHECKING
 
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.common import ResourceIssue, build_status, reachable_pods, rounded
 from forebay_operator.conditions.service import child_ready

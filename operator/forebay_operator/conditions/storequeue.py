@@ -5,7 +5,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.queue_depth import total_messages
+from forebay.protocols.store.queue_depth import total_messages
 from forebay_operator.body import Body
 from forebay_operator.conditions.common import (
     FALSE,

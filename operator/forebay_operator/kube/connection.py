@@ -6,7 +6,7 @@ from urllib.request import getproxies
 from kubernetes.aio import config
 from kubernetes.aio.client import ApiClient, Configuration
 
-from forebay.runtime.network.proxy import is_direct
+from forebay.common.network.proxy import is_direct
 from forebay_operator.errors import SettingsFileError
 
 MAX_CONNECTIONS = 32

@@ -4,7 +4,7 @@ import aiohttp
 from pydantic import ValidationError
 
 from forebay.api.v1alpha1.status import ArchiveProgress
-from forebay.runtime.network.address import Address
+from forebay.common.network.address import Address
 from forebay_operator.errors import OperatorError
 
 TIMEOUT_SECONDS = 3.0

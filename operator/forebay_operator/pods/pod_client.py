@@ -10,6 +10,10 @@ from typing import Any
 from grpc import StatusCode
 from grpc.aio import AioRpcError, Channel
 
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.cancellation import cancellable
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceStub
 from forebay.pb.conduit.v1 import conduit_pb2
@@ -24,10 +28,9 @@ from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.shovel.v1.shovel_pb2_grpc import ShovelServiceStub
 from forebay.pb.store.v1 import store_pb2
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import ClientChannel, ConfigDocument, UnavailableError, from_rpc_error
+from forebay.runtime import ConfigDocument
 from forebay.runtime.config.document import encode
 from forebay.runtime.config.parts import Part
-from forebay.runtime.grpc.cancellation import cancellable
 from forebay.runtime.grpc.handlers import LOCAL
 from forebay_operator.pods.pod_view import PodView, build_view
 

@@ -7,9 +7,9 @@ from ipaddress import ip_address
 from pathlib import Path
 from typing import NamedTuple
 
-from forebay.runtime import CertificateDirectory, ChannelSettings, ClientChannel
-from forebay.runtime.network.proxy import GRPC_DIRECT
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
+from forebay.common.grpc.channel import ChannelSettings, ClientChannel
+from forebay.common.network.proxy import GRPC_DIRECT
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory, Certificates
 from forebay_operator.body import Body
 from forebay_operator.pods.pod_client import PodClient
 

@@ -5,6 +5,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from functools import cached_property
 
+from forebay.api.spill_usage import SpillUsage
+from forebay.common.errors import FieldViolation
+from forebay.common.qualified_names import split
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.conduit.v1 import conduit_pb2
 from forebay.pb.config.v1 import config_pb2
@@ -12,10 +15,8 @@ from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.router.v1 import router_pb2
 from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.store.v1 import store_pb2
-from forebay.runtime import Degradation, FieldViolation, ResourceResult
+from forebay.runtime import Degradation, ResourceResult
 from forebay.runtime.config.servicer import reported_spill_usage
-from forebay.util.qualified_names import split
-from forebay.util.spill_usage import SpillUsage
 from forebay_operator.pods.queue_summary import QueueSummary
 
 ResultIndex = dict[tuple[str, str], ResourceResult]

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from forebay.pb.store.v1.store_pb2 import QUEUE_STATE_RUNNING, QueueStatus
-from forebay.util.queue_depth import total_messages
+from forebay.protocols.store.queue_depth import total_messages
 
 
 @dataclass(frozen=True)

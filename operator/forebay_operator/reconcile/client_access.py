@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from forebay.api.access.policy import policy_of
 from forebay.api.v1alpha1 import Resource, Service
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.certificates import certificates_in, renewed
 from forebay_operator.errors import ReconcileError
 from forebay_operator.queue import Depth

@@ -3,9 +3,9 @@
 from forebay.api.v1alpha1 import Compaction
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackup
 from forebay.api.v1alpha1.workload import CA_KEY, CaReference, CaSource
-from forebay.runtime.object_storage.access import unset_keys
-from forebay.runtime.object_storage.clouds import check_credentials
-from forebay.util.bucket_uris import is_azure_or_google
+from forebay.common.bucket_uris import is_azure_or_google
+from forebay.common.object_storage.access import unset_keys
+from forebay.common.object_storage.clouds import check_credentials
 from forebay_operator.errors import MissingError, ReconcileError
 from forebay_operator.reconcile.secret_store import SecretStore, secret_bytes
 from forebay_operator.resources.object_storage import storage_credentials

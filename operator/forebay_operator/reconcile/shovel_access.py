@@ -6,7 +6,7 @@ from cryptography import x509
 
 from forebay.api.v1alpha1 import ConduitNode, Outfeed, Router, Service, Shovel, Store
 from forebay.api.v1alpha1.shovel import ConduitSource, Endpoint, StoreDestination
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.body import Body
 from forebay_operator.certificates import certificates_in, renewed
 from forebay_operator.conditions.backlogs import subscription_source

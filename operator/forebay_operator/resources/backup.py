@@ -6,8 +6,8 @@ from forebay.api.quantities import format_duration
 from forebay.api.v1alpha1 import Outfeed, Store
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackup
 from forebay.api.v1alpha1.workload import PodOptions
-from forebay.runtime.object_storage.transfer import part_size
-from forebay.util.sizes import MEBIBYTE
+from forebay.common.object_storage.transfer import part_size
+from forebay.common.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.run import DUE, GENERATION, TRIGGER, Run, Trigger, format_time
 from forebay_operator.principals import server_name

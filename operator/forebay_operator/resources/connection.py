@@ -4,8 +4,8 @@ from urllib.parse import quote
 
 from forebay.api.v1alpha1 import ConduitNode, Service, Store, StoreUser
 from forebay.api.v1alpha1.store import MQTT_LISTENERS
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay_operator.body import Body
 from forebay_operator.principals import server_name
 from forebay_operator.resources.labels import INSTANCE

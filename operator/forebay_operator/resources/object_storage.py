@@ -2,8 +2,8 @@
 
 from forebay.api.pods.container import StorageCredentials
 from forebay.api.v1alpha1 import ObjectStorage
-from forebay.runtime.object_storage.clouds import identity_variables
-from forebay.util.bucket_uris import is_azure, is_in_bucket
+from forebay.common.bucket_uris import is_azure, is_in_bucket
+from forebay.common.object_storage.clouds import identity_variables
 
 
 def storage_credentials(storage: ObjectStorage | None, location: str) -> StorageCredentials:

@@ -5,8 +5,8 @@ from collections.abc import Collection, Mapping
 from urllib.parse import quote
 
 from forebay.api.v1alpha1 import Resource, Spill
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay.runtime.config.parts import INDEX
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay_operator.body import Body
 from forebay_operator.resources.names import ServiceNames, SpillNames
 from forebay_operator.resources.ownership import owned

@@ -1,7 +1,7 @@
 """Builds a Compaction run as a single-pod Job in Spark's local mode, for clusters without the Spark operator."""
 
 from forebay.api.v1alpha1 import CompactionSpec
-from forebay.util.sizes import MEBIBYTE
+from forebay.common.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import LOCAL, min_overhead, overhead_of
 from forebay_operator.resources.body import non_empty, quantity

@@ -8,7 +8,7 @@ from forebay.api.pods.container import ContainerSpec, Volume, claim_volume, secr
 from forebay.api.v1alpha1 import Compaction, CompactionSpec, Job, Outfeed, Spill
 from forebay.api.v1alpha1.compaction import OUTFEED_DATA
 from forebay.api.v1alpha1.workload import PodOptions
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY
 from forebay_operator.body import Body
 from forebay_operator.compactions.continuous import STATUS_PORT
 from forebay_operator.compactions.needs import SCRATCH, called_methods, mounts_outfeed

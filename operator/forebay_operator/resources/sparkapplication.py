@@ -1,7 +1,7 @@
 """Builds a Compaction run as a SparkApplication for the Kubeflow Spark operator."""
 
 from forebay.api.v1alpha1 import CompactionSpec, Job, SparkDriver, SparkExecutor, Store
-from forebay.util.sizes import MEBIBYTE
+from forebay.common.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.compactions.needs import min_overhead, overhead_of
 from forebay_operator.resources.body import non_empty, quantity

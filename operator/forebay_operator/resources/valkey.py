@@ -7,9 +7,9 @@ from forebay.api.pods.builder import build_pod
 from forebay.api.pods.container import ContainerSpec, Port, Volume, secret_volume
 from forebay.api.v1alpha1 import ManagedSpill, Spill
 from forebay.api.v1alpha1.workload import PodOptions
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY
+from forebay.common.sizes import MEBIBYTE
 from forebay.runtime.aof_repair import STRICT_LOADING, with_repair
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
-from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
 from forebay_operator.resources.body import with_memory
 from forebay_operator.resources.names import VALKEY_PORT, VALKEY_TLS_PORT, SpillNames

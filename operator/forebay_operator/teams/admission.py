@@ -11,7 +11,7 @@ from typing import NamedTuple
 from forebay.api.annotations import PAUSED as PAUSED_ANNOTATION
 from forebay.api.store_names import NAME_FIELDS
 from forebay.api.v1alpha1.store_grant import Grant
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay_operator.body import Body, Identity, identity_of, is_terminating
 from forebay_operator.conditions import ResourceIssue, is_paused
 from forebay_operator.conditions.common import join_names

@@ -14,9 +14,9 @@ from forebay.announcer.service_metrics import service_metrics
 from forebay.announcer.servicer import SERVICE, AnnouncerServicer
 from forebay.announcer.tracker import Tracker
 from forebay.api.v1alpha1 import Announcer
+from forebay.common.errors import FieldViolation
 from forebay.pb.announcer.v1.announcer_pb2_grpc import add_AnnouncerServiceServicer_to_server
 from forebay.runtime.base_service import NOT_CONFIGURED
-from forebay.runtime.errors import FieldViolation
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
@@ -31,8 +31,8 @@ if TYPE_CHECKING:
     from aiohttp.typedefs import Handler
     from prometheus_client.metrics_core import Metric
 
+    from forebay.common.clock import Clock
     from forebay.runtime.base_service import NamespacedName, Violations
-    from forebay.runtime.clock import Clock
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
 

@@ -12,15 +12,15 @@ import grpc
 
 from forebay.announcer import messages
 from forebay.announcer.wire.addresses import packed
-from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceServicer
-from forebay.runtime.errors import (
+from forebay.common.errors import (
     FailedPreconditionError,
     NotFoundError,
     Resource,
     UnavailableError,
     invalid_field,
 )
+from forebay.pb.announcer.v1 import announcer_pb2 as pb
+from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceServicer
 from forebay.runtime.grpc.response_size import (
     BATCH_BYTES,
     DEFAULT_RECEIVE_LIMIT,
@@ -28,7 +28,7 @@ from forebay.runtime.grpc.response_size import (
 
 if TYPE_CHECKING:
     from forebay.announcer.tracker import Tracker
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
 Context = grpc.aio.ServicerContext[Any, Any]
 

@@ -41,7 +41,7 @@ from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from forebay.announcer.upstream.upstreams import UpstreamClient
 from forebay.announcer.wire.addresses import packed
 from forebay.api.v1alpha1 import QueueOverflow
-from forebay.runtime import Address
+from forebay.common.network.address import Address
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.memory import PROCESS, Pressure
 from forebay.runtime.network.acceptor import TOO_MANY_CONNECTIONS
@@ -57,7 +57,7 @@ if TYPE_CHECKING:
     from forebay.announcer.frontends.announce_handler import RequestCounters
     from forebay.api.v1alpha1 import AnnouncerSpec
     from forebay.api.v1alpha1.announcer import TrackerListener
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
     from forebay.runtime.tasks import Supervisor
     from forebay.spill import Spill
 

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from forebay.api.v1alpha1.conduitnode import DEVICE_NAME, ConduitNodeSpec, DeviceRule
 from forebay.api.v1alpha1.metadata import SecretReference
 from forebay.api.violations import Violation
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 MAX_KEYS_PER_DEVICE = 2
 """Maximum number of keys per device: the old and the new one, during a rotation."""

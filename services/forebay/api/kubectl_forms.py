@@ -11,7 +11,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from forebay.api.document import Document
+from forebay.api.files.document import Document
 from forebay.api.v1alpha1 import KINDS
 from forebay.api.violations import Path, unknown_fields, violations
 

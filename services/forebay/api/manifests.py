@@ -15,17 +15,17 @@ from pydantic import ValidationError
 
 from forebay.api.access.unknown_words import unknown_words
 from forebay.api.batch_cache import BatchCache, content_key
-from forebay.api.document import Document
 from forebay.api.errors import ManifestError, SecretError
+from forebay.api.files.document import Document
+from forebay.api.files.manifest_files import find_documents
+from forebay.api.files.secret_manifests import is_secret, read_secret
 from forebay.api.inheritance import apply_defaults
-from forebay.api.manifest_files import find_documents
-from forebay.api.secret_manifests import is_secret, read_secret
 from forebay.api.secrets import OptionalReference, Secrets, references, secret_value
 from forebay.api.store_names import foreign_namespace, name_violations
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference, Service
 from forebay.api.violations import Path as FieldPath
 from forebay.api.violations import Violation, suggestion, unknown_fields, violations
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 R = TypeVar("R", bound=Resource)
 MAX_REPEATS = 10

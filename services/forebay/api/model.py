@@ -7,7 +7,7 @@ from pydantic.alias_generators import to_camel
 from pydantic_core import PydanticCustomError
 
 from forebay.api.rules import Rule, Transition, error_context, find_problems
-from forebay.util.field_descriptions import wants_descriptions
+from forebay.common.field_descriptions import wants_descriptions
 
 T = TypeVar("T")
 MAX_LIST_LENGTH = 1000

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping
 from pydantic import BaseModel
 
 from forebay.api.errors import SecretError
-from forebay.api.secret_manifests import is_secret as is_secret
-from forebay.api.secret_manifests import read_secret as read_secret
+from forebay.api.files.secret_manifests import is_secret as is_secret
+from forebay.api.files.secret_manifests import read_secret as read_secret
 from forebay.api.v1alpha1 import SecretReference
 from forebay.api.v1alpha1.metadata import CertificateSecret
 from forebay.api.v1alpha1.store import ManagementTls, StoreListenerTls

@@ -13,7 +13,7 @@ from forebay.api.v1alpha1 import (
     StoreUser,
 )
 from forebay.api.violations import Path, Violation
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 
 Child = StoreQueue | StoreExchange | StoreUser | StorePolicy
 TEAM_SUFFIX = ".forebay-team"

@@ -1,6 +1,6 @@
 """Errors of backup and restore."""
 
-from forebay.runtime.errors import ForebayError
+from forebay.common.errors import ForebayError
 
 
 class BackupError(ForebayError):

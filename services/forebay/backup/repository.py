@@ -26,13 +26,13 @@ from forebay.backup.archive import BackupInfo
 from forebay.backup.errors import ArchiveError, BackupError, LocationError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.retention import StoredBackup, backup_name, expired, source_of
-from forebay.runtime.object_storage.access import S3Access, unset_keys
-from forebay.runtime.object_storage.client import confirm_empty_listing, delete_object, open_bucket, put_object
-from forebay.runtime.object_storage.clouds import CloudAccess
-from forebay.runtime.object_storage.errors import converted
-from forebay.runtime.object_storage.roles import POD_IDENTITY_REMEDY
-from forebay.runtime.object_storage.transfer import Upload, open_object, part_size
-from forebay.util.bucket_uris import is_azure_or_google
+from forebay.common.bucket_uris import is_azure_or_google
+from forebay.common.object_storage.access import S3Access, unset_keys
+from forebay.common.object_storage.client import confirm_empty_listing, delete_object, open_bucket, put_object
+from forebay.common.object_storage.clouds import CloudAccess
+from forebay.common.object_storage.errors import converted
+from forebay.common.object_storage.roles import POD_IDENTITY_REMEDY
+from forebay.common.object_storage.transfer import Upload, open_object, part_size
 
 RETRIES = 5
 """Number of retries of a failed request to object storage.

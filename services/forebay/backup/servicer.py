@@ -11,11 +11,11 @@ import structlog
 from forebay.backup.errors import BackupError
 from forebay.backup.export import BackupExport, BackupSource
 from forebay.backup.image import release_retained
+from forebay.common.cancellation import shielded
+from forebay.common.errors import AbortedError, FailedPreconditionError, UnavailableError
 from forebay.pb.backup.v1 import backup_pb2 as pb
 from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceServicer, add_BackupServiceServicer_to_server
-from forebay.runtime.errors import AbortedError, FailedPreconditionError, UnavailableError
 from forebay.runtime.grpc.handlers import Context, send_heartbeats
-from forebay.util.cancellation import shielded
 
 log = structlog.stdlib.get_logger(__name__)
 

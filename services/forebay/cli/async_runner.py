@@ -13,8 +13,9 @@ from typing import Any
 import uvloop
 
 from forebay.client.signals import between_callbacks
-from forebay.runtime import SettingsError, configure_logs
-from forebay.util.termination import SIGNAL_EXIT_BASE, exit_now
+from forebay.common.errors import SettingsError
+from forebay.common.termination import SIGNAL_EXIT_BASE, exit_now
+from forebay.runtime import configure_logs
 
 CLEANUP_SECONDS = 2.0
 """Seconds that a command gets to clean up after Ctrl-C or SIGTERM, e.g. to send its acknowledgements."""

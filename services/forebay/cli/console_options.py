@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 from forebay.cli.errors import InputError
 
 if TYPE_CHECKING:
-    from forebay.runtime.network.address import Address
+    from forebay.common.network.address import Address
 
 DEFAULT_ADDRESS = "127.0.0.1:7600"
 ADDRESS_HELP = "Address of the web console. If the port is in use, a free one is taken."
@@ -16,8 +16,8 @@ def console_address(option: str, text: str, insecure: bool) -> "Address":
 
     Raises `InputError` if the address is invalid. Without `insecure`, it must also be a loopback address.
     """
-    from forebay.runtime.errors import AddressError
-    from forebay.runtime.network.address import parse_address
+    from forebay.common.errors import AddressError
+    from forebay.common.network.address import parse_address
 
     try:
         address = parse_address(text)

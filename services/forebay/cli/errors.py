@@ -4,7 +4,7 @@ import os
 from typing import NamedTuple
 
 from forebay.cli.terminal import echo
-from forebay.util.command_errors import (
+from forebay.common.command_errors import (
     FAILED,
     UNREACHABLE,
     USAGE_ERROR,
@@ -15,7 +15,7 @@ from forebay.util.command_errors import (
     UnreachableError,
     ValkeyError,
 )
-from forebay.util.mixed_installation import is_mixed_installation
+from forebay.common.mixed_installation import is_mixed_installation
 
 __all__ = [
     "FAILED",
@@ -71,7 +71,7 @@ def report_error(error: Exception) -> int:
 def _describe_forebay_error(error: Exception) -> ErrorReport | None:
     # Imported lazily to keep help and shell completion fast.
     from forebay.api import ApiError, ManifestError
-    from forebay.runtime import ForebayError, ServiceError, UnavailableError
+    from forebay.common.errors import ForebayError, ServiceError, UnavailableError
 
     if isinstance(error, ManifestError):
         many = len(error.problems) > 1

@@ -22,9 +22,14 @@ from forebay.cli.spill import commands as spill
 from forebay.cli.status.command import status
 from forebay.cli.top.command import top
 from forebay.cli.version import version
+from forebay.common.field_descriptions import omit_descriptions
+from forebay.runtime.command_line import (
+    CONTEXT_SETTINGS,
+    VersionOption,
+    hide_python_types,
+    import_structlog_without_rich,
+)
 from forebay.runtime.python_gc import tune_garbage_collector
-from forebay.util.command_line import CONTEXT_SETTINGS, VersionOption, hide_python_types, import_structlog_without_rich
-from forebay.util.field_descriptions import omit_descriptions
 
 HELP = """A message distribution system for Kubernetes with five gRPC services, configured by CRDs.
 

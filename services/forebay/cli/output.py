@@ -15,7 +15,7 @@ from rich.table import Table
 from rich.text import Text
 
 from forebay.cli.terminal import echo, echo_json
-from forebay.util.printable import printable_line, printable_text
+from forebay.common.printable import printable_line, printable_text
 
 MAX_WRAPPED_ROWS = 100
 """Maximum number of rows in a table that Rich lays out, which costs about a millisecond per row."""

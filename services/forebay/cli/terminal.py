@@ -3,7 +3,7 @@
 import sys
 from io import RawIOBase
 
-from forebay.util.printable import printable_json, printable_line, printable_text
+from forebay.common.printable import printable_json, printable_line, printable_text
 
 
 def echo(*values: object, sep: str = " ", err: bool = False) -> None:

@@ -4,9 +4,9 @@ from collections.abc import AsyncIterator, Sequence
 
 from forebay.client.channels import service_errors
 from forebay.client.service_client import ServiceClient
+from forebay.common.misuse import FROM_HEX, check_separate, refuse_text
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceStub
-from forebay.util.misuse import FROM_HEX, check_separate, refuse_text
 
 TIMEOUT = 30.0
 """Deadline of each call, in seconds."""

@@ -4,9 +4,9 @@ from collections.abc import Callable
 
 from forebay.client.channels import service_errors
 from forebay.client.service_client import ServiceClient
+from forebay.common.callbacks import awaited
 from forebay.pb.backup.v1 import backup_pb2 as pb
 from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
-from forebay.util.callbacks import awaited
 
 
 class BackupClient(ServiceClient):

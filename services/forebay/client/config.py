@@ -8,7 +8,7 @@ from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
 
 if TYPE_CHECKING:
-    from forebay.runtime import ConfigDocument
+    from forebay.runtime.config.document import ConfigDocument
 
 TIMEOUT = 60.0
 """Call timeout in seconds."""

@@ -5,9 +5,9 @@ program.
 """
 
 from forebay.client.conduit.errors import ExpiredError
+from forebay.common.errors import DeadlineExceededError, ForebayError
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.protocols.router.endpoint.errors import NoReplyError
-from forebay.runtime.errors import DeadlineExceededError, ForebayError
 
 ALL_ERRORS = (ForebayError, ConduitError)
 """A tuple of exception classes that covers every error class that the clients export.

@@ -5,8 +5,9 @@ import re
 from grpc import StatusCode
 from grpc.aio import AioRpcError
 
-from forebay.runtime import ClientChannel, ServiceError, UnavailableError, from_rpc_error
-from forebay.runtime.grpc.status import details_of, is_from_service
+from forebay.common.errors import ServiceError, UnavailableError
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.status import details_of, from_rpc_error, is_from_service
 
 CAUSES = (
     (

@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from forebay.runtime.grpc.cancellation import failed
+from forebay.common.grpc.cancellation import failed
 
 HANDSHAKE_SECONDS = 30.0
 """Seconds to wait for a stream's first response.

@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-from forebay.runtime.grpc.heartbeats import HeartbeatWriter
+from forebay.common.grpc.heartbeats import HeartbeatWriter
 
 PROXIED_HEARTBEAT_SECONDS = 2.0
 """Idle seconds after which a client sends a heartbeat on a stream that goes through a proxy.

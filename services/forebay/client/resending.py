@@ -15,8 +15,8 @@ from grpc.aio import AioRpcError
 
 from forebay.client.failures import PROXY_SIZE_REMEDY, is_proxy_refusal
 from forebay.client.retrying import is_transport_error
-from forebay.runtime import from_rpc_error
-from forebay.util.sizes import KIBIBYTE
+from forebay.common.grpc.status import from_rpc_error
+from forebay.common.sizes import KIBIBYTE
 
 SAFE_CALL_BYTES = 512 * KIBIBYTE
 """Bytes of messages that safely fit into one call through a proxy with nginx's default size limit."""

@@ -17,11 +17,14 @@ from grpc.aio import AioRpcError
 
 from forebay.client.failures import explain, is_outage
 from forebay.client.stream_ages import StreamAges
-from forebay.runtime import Backoff, BackoffSettings, ClientChannel, Clock, ServiceError, from_rpc_error
-from forebay.runtime.grpc.cancellation import is_cancelled
-from forebay.runtime.grpc.status import is_from_service
-from forebay.util.cancellation import cancellation
-from forebay.util.library_log import LibraryLogger
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.cancellation import cancellation
+from forebay.common.clock import Clock
+from forebay.common.errors import ServiceError
+from forebay.common.grpc.cancellation import is_cancelled
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.status import from_rpc_error, is_from_service
+from forebay.common.library_log import LibraryLogger
 
 RETRYABLE_CODES = frozenset(
     {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.CANCELLED}

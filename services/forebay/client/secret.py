@@ -12,12 +12,12 @@ from pathlib import Path
 from threading import Timer
 from typing import NamedTuple
 
-from forebay.runtime.arguments import Directory
-from forebay.runtime.errors import AddressError, CertificateError
-from forebay.runtime.grpc.login_metadata import ImpliedHost
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, expiry_of
-from forebay.util.library_log import LibraryLogger
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.arguments import Directory
+from forebay.common.errors import AddressError, CertificateError
+from forebay.common.grpc.login_metadata import ImpliedHost
+from forebay.common.library_log import LibraryLogger
+from forebay.common.qualified_names import DEFAULT_HOST
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, expiry_of
 
 ADDRESS, URI = "FOREBAY_ADDRESS", "FOREBAY_URI"
 PODS = "FOREBAY_PODS"

@@ -4,11 +4,11 @@ from typing import ClassVar, Self
 
 from forebay.client.channels import open_channel, refuse_address
 from forebay.client.secret import read_secret
-from forebay.runtime import ClientChannel
-from forebay.runtime.arguments import Directory
-from forebay.runtime.closing import Closing
-from forebay.runtime.grpc.limits import MESSAGE_LIMIT
-from forebay.util.cancellation import clean_up
+from forebay.common.arguments import Directory
+from forebay.common.cancellation import clean_up
+from forebay.common.closing import Closing
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.limits import MESSAGE_LIMIT
 
 
 class ServiceClient(Closing):

@@ -8,11 +8,11 @@ from grpc.aio import AioRpcError
 from forebay.client.failures import is_proxy_refusal
 from forebay.client.handshake import handshake
 from forebay.client.retrying import RETRYABLE_CODES
+from forebay.common.grpc.cancellation import failed, raise_if_interrupted
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.status import is_from_service
+from forebay.common.sizes import KIBIBYTE
 from forebay.protocols.router.liveness import transfer_seconds
-from forebay.runtime import ClientChannel
-from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
-from forebay.runtime.grpc.status import is_from_service
-from forebay.util.sizes import KIBIBYTE
 
 OPENING_BYTES = KIBIBYTE
 """Bytes added to a test call's size, to allow for a real stream's opening request and for gRPC framing."""

@@ -6,8 +6,8 @@ Error messages never quote the URL, because it can contain a password.
 from dataclasses import dataclass, field
 from urllib.parse import unquote
 
-from forebay.runtime.errors import AddressError
-from forebay.runtime.network.address import parse_address
+from forebay.common.errors import AddressError
+from forebay.common.network.address import parse_address
 
 PLAIN_SCHEME, TLS_SCHEME = "grpc", "grpcs"
 

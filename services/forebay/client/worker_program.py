@@ -17,9 +17,9 @@ from forebay.client.store.client import Store
 from forebay.client.store.job_executor import JobExecutor
 from forebay.client.store.worker import ForcedExit, Handler, Worker, is_async
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
-from forebay.runtime.arguments import Directory, Seconds
-from forebay.runtime.grpc.process_checks import check_native_threads
-from forebay.util.library_log import LibraryLogger
+from forebay.common.arguments import Directory, Seconds
+from forebay.common.grpc.process_checks import check_native_threads
+from forebay.common.library_log import LibraryLogger
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
 EXIT_SECONDS = 2.0

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from forebay.runtime.network.address import Address
+from forebay.common.network.address import Address
 from forebay.runtime.service import GRACE_SECONDS, Degradation
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from forebay.common.clock import Clock
     from forebay.protocols.conduit.transport.endpoints import Endpoint
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
-    from forebay.runtime.clock import Clock
 
 
 class ConfiguredPeers:

@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import AlreadyExistsError, NotFoundError, invalid_field
 from forebay.conduit.errors import translate_errors
 from forebay.conduit.request_parsing import parse_mode, parse_publisher, parse_qos, parse_queue, parse_resource
 from forebay.conduit.streams.attachments import Quota
@@ -14,7 +15,6 @@ from forebay.conduit.streams.declarations import Resource, SimpleDeclaration, Su
 from forebay.conduit.streams.publisher import Publisher
 from forebay.conduit.streams.subscriber_queue import GuardedQueue, SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import AlreadyExistsError, NotFoundError, invalid_field
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

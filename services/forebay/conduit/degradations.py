@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from forebay.api.spill_usage import FILLING_PERCENT
 from forebay.api.v1alpha1.conduitnode import SampleDurability
+from forebay.common.plurals import Count
 from forebay.protocols.conduit.audience import describe_absence
 from forebay.runtime.service import Degradation
-from forebay.util.plurals import Count
-from forebay.util.spill_usage import FILLING_PERCENT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 from forebay.api.device_keys import read_device_keys
 from forebay.api.v1alpha1.conduitnode import PLACEHOLDER
+from forebay.common.errors import FieldError
 from forebay.protocols.conduit.device import Device, Right
-from forebay.runtime.errors import FieldError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

@@ -9,8 +9,8 @@ from forebay.protocols.conduit.unmatched import DISCARD_REMEDY, DISCARDED, UNREA
 from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
 
 if TYPE_CHECKING:
+    from forebay.common.clock import Clock
     from forebay.conduit.streams.sample_counters import SampleCounters
-    from forebay.runtime.clock import Clock
 
 OVERFLOW_REMEDY = "read faster, raise queued_samples, or choose another slow policy"
 STALL_REMEDY = f"read from a full queue at least every {STALL_SECONDS:g} s, or choose SLOW_HOLD or SLOW_DROP"

@@ -5,6 +5,15 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import (
+    FieldViolation,
+    InvalidArgumentError,
+    NotFoundError,
+    ResourceExhaustedError,
+    ServiceError,
+    UnavailableError,
+    UnimplementedError,
+)
 from forebay.protocols.conduit.errors import (
     ConduitError,
     InvalidUriError,
@@ -15,15 +24,6 @@ from forebay.protocols.conduit.errors import (
     UnknownPeerError,
     UnknownPublisherError,
     WindowFullError,
-)
-from forebay.runtime.errors import (
-    FieldViolation,
-    InvalidArgumentError,
-    NotFoundError,
-    ResourceExhaustedError,
-    ServiceError,
-    UnavailableError,
-    UnimplementedError,
 )
 
 if TYPE_CHECKING:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from forebay.common.plurals import Count
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.service import Degradation
 from forebay.spill.metrics import REPORT_SECONDS
-from forebay.util.plurals import Count
 
 if TYPE_CHECKING:
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
 
 class LossReport:

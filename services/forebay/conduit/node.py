@@ -11,6 +11,7 @@ from weakref import WeakValueDictionary
 
 import structlog
 
+from forebay.common.errors import FailedPreconditionError
 from forebay.conduit.discards import DiscardReport
 from forebay.conduit.durable.manager import DurableManager
 from forebay.conduit.errors import NodeEndedError
@@ -33,12 +34,12 @@ from forebay.protocols.conduit.transport.discovery import Discovery
 from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.wire.messages import ResultStatus
 from forebay.protocols.conduit.wire.properties import Durability
-from forebay.runtime.errors import FailedPreconditionError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from forebay.api.v1alpha1.conduitnode import DeclaredResource
+    from forebay.common.clock import Clock
     from forebay.conduit.durable.recovery import Recovered
     from forebay.conduit.settings import ClientSettings
     from forebay.protocols.conduit.conduits.discards import Discard
@@ -50,7 +51,6 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.problems import PeerProblem
     from forebay.protocols.conduit.settings import NodeSettings
     from forebay.protocols.conduit.transport.settings import TransportSettings
-    from forebay.runtime.clock import Clock
     from forebay.runtime.tasks import Supervisor
     from forebay.spill import Spill
 

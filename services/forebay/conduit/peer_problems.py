@@ -11,8 +11,8 @@ from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.runtime.service import Degradation
 
 if TYPE_CHECKING:
+    from forebay.common.clock import Clock
     from forebay.protocols.conduit.session.problems import PeerProblem
-    from forebay.runtime.clock import Clock
 
 REFUSED = ("PeersRefused", 60.0)
 DEGRADATIONS = {

@@ -5,6 +5,7 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import invalid_field
 from forebay.conduit.node import PublisherOptions
 from forebay.conduit.streams.subscriber_queue import Slow
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
@@ -12,7 +13,6 @@ from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
 from forebay.protocols.conduit.wire.messages import PERIODIC, Period, SubscriptionMode
 from forebay.protocols.conduit.wire.properties import Durability
-from forebay.runtime.errors import invalid_field
 
 if TYPE_CHECKING:
     from google.protobuf.duration_pb2 import Duration

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING
 import structlog
 
 from forebay.api.v1alpha1 import ConduitNode
+from forebay.common.ending import hand_over
+from forebay.common.errors import FieldViolation
 from forebay.conduit.configuration import ConduitEnvironment, Selection, select
 from forebay.conduit.configured_peers import ConfiguredPeers
 from forebay.conduit.degradations import degradations, filling_subscriptions
@@ -25,12 +27,10 @@ from forebay.conduit.spilling.owners import parse_owner
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.runtime.base_service import NOT_CONFIGURED
-from forebay.runtime.errors import FieldViolation
 from forebay.spill import Spill, SpillError
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
 from forebay.spill.service import SpillingService
-from forebay.util.ending import hand_over
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -39,9 +39,9 @@ if TYPE_CHECKING:
     import grpc
     from prometheus_client.metrics_core import Metric
 
+    from forebay.common.clock import Clock
     from forebay.conduit.configuration import NodeConfig
     from forebay.runtime.base_service import NamespacedName, Violations
-    from forebay.runtime.clock import Clock
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
     from forebay.runtime.service import Degradation

@@ -8,6 +8,8 @@ from typing import Any, Protocol, TypeVar
 
 import grpc
 
+from forebay.common.ending import hand_over, until
+from forebay.common.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.conduit.addresses import find_address
 from forebay.conduit.declaration_handler import DeclarationHandler
 from forebay.conduit.errors import RETRY_SECONDS, stopping, translate_errors
@@ -34,7 +36,6 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer as GeneratedServicer
 from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration, inventory
 from forebay.protocols.conduit.errors import UnknownPeerError, UnknownPublisherError
-from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.handlers import accepts_empty_responses, send_heartbeats
 from forebay.runtime.grpc.interceptor import caller_of, current_client
@@ -43,7 +44,6 @@ from forebay.runtime.grpc.response_size import (
     split,
 )
 from forebay.runtime.monitoring.audit import record_action
-from forebay.util.ending import hand_over, until
 
 Context = grpc.aio.ServicerContext[Any, Any]
 

@@ -8,6 +8,7 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from forebay.api.v1alpha1.conduits import SequenceNumberWidth
+from forebay.common.errors import FieldError
 from forebay.conduit.settings import ClientSettings
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
 from forebay.protocols.conduit.conduits.publisher import Congestion
@@ -23,7 +24,6 @@ from forebay.protocols.conduit.transport.local_network import confines_multicast
 from forebay.protocols.conduit.transport.settings import ANY_INTERFACE, TransportSettings
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS, Durability
-from forebay.runtime.errors import FieldError
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -8,11 +8,11 @@ import time
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import FailedPreconditionError, NotFoundError, invalid_field
 from forebay.conduit.durable.formats import Overflow, SubscriptionState
 from forebay.conduit.errors import translate_errors
 from forebay.conduit.streams.consume_stream import MAX_PREFETCH, ConsumeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, NotFoundError, invalid_field
 from forebay.spill import SpillError
 
 if TYPE_CHECKING:

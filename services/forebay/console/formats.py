@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import urlsplit
 
-from forebay.util.printable import printable_text
+from forebay.common.printable import printable_text
 
 UNKNOWN = "–"
 HIDDEN = "(hidden)"

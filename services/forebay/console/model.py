@@ -4,11 +4,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from forebay.api.spill_usage import SpillUsage
 from forebay.console.metrics import History, Metric
 from forebay.console.source import Problem, Ref, Resource
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.service import SpillBacklog
-from forebay.util.spill_usage import SpillUsage
 
 WORST_FIRST = (Health.FAILED, Health.WARNING, Health.UNKNOWN, Health.OK, Health.IDLE)
 

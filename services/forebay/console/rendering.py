@@ -6,11 +6,11 @@ from typing import NamedTuple
 
 import jinja2
 
+from forebay.common.printable import printable_line, printable_text
 from forebay.console.formats import format_number
 from forebay.console.pages import subject
 from forebay.console.topology import HEIGHT, WIDTH
 from forebay.console.urls import item_url, list_url
-from forebay.util.printable import printable_line, printable_text
 
 _TYPES = {"css": "text/css", "js": "text/javascript", "svg": "image/svg+xml"}
 _FILES = {

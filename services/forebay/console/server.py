@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 import structlog
 from aiohttp import web
 
+from forebay.common.closing import Closing
+from forebay.common.errors import AddressError
+from forebay.common.network.address import Address
 from forebay.console.guard import HEADERS, MAX_FORM_BYTES, Guard
-from forebay.runtime.closing import Closing
-from forebay.runtime.errors import AddressError
 from forebay.runtime.monitoring.http_runner import HttpRunner
-from forebay.runtime.network.address import Address
 from forebay.runtime.network.dual_stack import localhost_socket
 
 if TYPE_CHECKING:

@@ -5,15 +5,15 @@ from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import Any, Protocol, Self, TypeVar
 
-from forebay.console.source import ConsoleError, Endpoint, Problem, Ref
-from forebay.runtime.closing import Closing
-from forebay.runtime.errors import (
+from forebay.common.closing import Closing
+from forebay.common.errors import (
     DeadlineExceededError,
     ForebayError,
     PermissionDeniedError,
     ServiceError,
     UnavailableError,
 )
+from forebay.console.source import ConsoleError, Endpoint, Problem, Ref
 from forebay.runtime.monitoring.status_page import Health
 
 T = TypeVar("T")

@@ -11,6 +11,8 @@ import structlog
 from aiohttp import web
 
 from forebay.api.serialization import dump_manifests
+from forebay.common.errors import DeadlineExceededError, ForebayError, UnavailableError
+from forebay.common.printable import printable_line
 from forebay.console import pages
 from forebay.console.formats import redact
 from forebay.console.forms import Form
@@ -25,8 +27,6 @@ from forebay.console.session import DENIED, describe
 from forebay.console.source import ConsoleError, Problem, Ref, Source
 from forebay.console.topology import diagrams
 from forebay.console.urls import item_url
-from forebay.runtime.errors import DeadlineExceededError, ForebayError, UnavailableError
-from forebay.util.printable import printable_line
 
 T = TypeVar("T")
 QUERY_TIMEOUT = 5.0

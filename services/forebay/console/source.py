@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from forebay.api.kinds import RESOURCE_KINDS
-from forebay.runtime.errors import ForebayError
+from forebay.common.errors import ForebayError
 from forebay.runtime.monitoring.status_page import Health
 
 SEPARATOR = ":"

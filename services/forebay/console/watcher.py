@@ -9,6 +9,7 @@ import structlog
 
 from forebay.client.config import ConfigClient
 from forebay.client.service_state import READY, UNKNOWN, UNREACHABLE, state_of
+from forebay.common.errors import ForebayError
 from forebay.console.audience import Audience
 from forebay.console.kind import Kind
 from forebay.console.metrics import History
@@ -17,7 +18,6 @@ from forebay.console.session import DENIED, Session
 from forebay.console.source import ConsoleError, Endpoint, Problem, Ref, Source
 from forebay.pb.config.v1 import config_pb2
 from forebay.runtime.config.servicer import reported_spill_usage
-from forebay.runtime.errors import ForebayError
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.service import SpillBacklog
 

@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import structlog
 
 from forebay.api import ApiError, Manifests, read_files
-from forebay.api.archive_job import STEADY_UPTIME, archive_arguments, restart_delay, store_arguments
-from forebay.api.table_schema import HIGH_MISFIT_PERCENT
+from forebay.api.jobs.archive_job import STEADY_UPTIME, archive_arguments, restart_delay, store_arguments
+from forebay.api.jobs.table_schema import HIGH_MISFIT_PERCENT
 from forebay.api.v1alpha1 import Compaction, CompactionSpec
+from forebay.common.bucket_uris import is_in_bucket
+from forebay.common.command_errors import InputError
 from forebay.hosting.host_options import HostOptions
 from forebay.hosting.job_runner import COMMAND, run_job, spark_options
 from forebay.hosting.spark_program import check_installed, format_options
-from forebay.util.bucket_uris import is_in_bucket
-from forebay.util.command_errors import InputError
 
 if TYPE_CHECKING:
     from forebay.api.v1alpha1 import Service as ServiceResource

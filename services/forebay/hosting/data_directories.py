@@ -5,9 +5,9 @@ from pathlib import Path
 
 import structlog
 
+from forebay.common.command_errors import ConfigurationError
 from forebay.msgstore import RealDisk
 from forebay.runtime.data_directory import DataDirectoryLock
-from forebay.util.command_errors import ConfigurationError
 
 log = structlog.stdlib.get_logger(__name__)
 

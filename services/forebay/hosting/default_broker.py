@@ -19,15 +19,15 @@ from forebay.api.manifests import read_object
 from forebay.api.secrets import read_secret
 from forebay.api.uids import UIDS_FILE, read_uids, resource_key
 from forebay.api.v1alpha1 import Resource, Store
+from forebay.common.command_errors import CliError, InputError
+from forebay.common.examples import examples_root
+from forebay.common.network.address import Address
+from forebay.common.password_variable import PASSWORD, USERNAME
+from forebay.common.sizes import MEBIBYTE
 from forebay.hosting.addresses import connect_address, join_host_port
 from forebay.hosting.data_directories import siblings
 from forebay.hosting.host_options import HostOptions
 from forebay.hosting.ports import STOP_OTHER, bind_error
-from forebay.runtime.network.address import Address
-from forebay.util.command_errors import CliError, InputError
-from forebay.util.examples import examples_root
-from forebay.util.password_variable import PASSWORD, USERNAME
-from forebay.util.sizes import MEBIBYTE
 
 LOOPBACK = "127.0.0.1"
 URLS = {

@@ -11,6 +11,7 @@ from forebay.api.conditions import AllOf, Unchosen
 from forebay.api.device_keys import read_device_keys
 from forebay.api.inheritance import apply_defaults
 from forebay.api.quantities import format_size
+from forebay.api.spill_usage import FILLING_PERCENT, VOLUME_FACTOR
 from forebay.api.v1alpha1 import (
     Compaction,
     ConduitNode,
@@ -23,7 +24,6 @@ from forebay.api.v1alpha1 import (
     TargetKind,
 )
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, WarningRule, warnings_of
-from forebay.util.spill_usage import FILLING_PERCENT, VOLUME_FACTOR
 
 MAX_SHOWN = 10
 

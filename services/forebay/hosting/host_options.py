@@ -6,11 +6,11 @@ from pathlib import Path
 
 from forebay.api.v1alpha1 import Outfeed, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.common.private_sockets import DIRECTORY
 from forebay.hosting.addresses import certificate_name, grpc_address, join_host_port
 from forebay.hosting.service_kind import service_kind
 from forebay.runtime import DrainSettings, GrpcSettings, HostSettings
 from forebay.runtime.network.dual_stack import EVERYWHERE
-from forebay.util.private_sockets import DIRECTORY
 
 
 @dataclass(frozen=True)

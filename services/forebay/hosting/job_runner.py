@@ -9,8 +9,8 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from forebay.api.v1alpha1 import CompactionSpec
+from forebay.common.sizes import MEBIBYTE
 from forebay.hosting.spark_program import PROGRAM, last_error_line
-from forebay.util.sizes import MEBIBYTE
 
 COMMAND = (sys.executable, "-m", f"{PROGRAM}.supervised")
 STOP_SECONDS = 5.0

@@ -15,6 +15,8 @@ import structlog
 from forebay.api import ParsedManifest, read_objects
 from forebay.api.v1alpha1 import ConduitNode, Outfeed, Router, Shovel, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.common.command_errors import ConfigurationError, InputError
+from forebay.common.errors import InvalidArgumentError
 from forebay.hosting.addresses import cluster_address
 from forebay.hosting.data_directories import adopt_volume, warn_of_unused
 from forebay.hosting.host_options import HostOptions
@@ -22,22 +24,13 @@ from forebay.hosting.replicas import conduit_pod, router_pod_environment, store_
 from forebay.hosting.service_kind import ServiceKind, service_kind
 from forebay.hosting.shutdown_limit import limit_shutdown
 from forebay.msgstore import RealDisk, replace
-from forebay.runtime import (
-    ConfigDocument,
-    Host,
-    HostSettings,
-    InvalidArgumentError,
-    ResourceResult,
-    Service,
-    serve,
-)
+from forebay.runtime import ConfigDocument, Host, HostSettings, ResourceResult, Service, serve
 from forebay.runtime.base_service import BaseService
 from forebay.runtime.config.document import decode
 from forebay.runtime.config.parts import INDEX, MOUNT_SUFFIX, assemble, read_parts
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.service import ResourceService
-from forebay.util.command_errors import ConfigurationError, InputError
 
 REVISION, DOCUMENT = "revision", "document"
 """Names of two files in a pod's mounted configuration.

@@ -7,10 +7,10 @@ import errno
 from collections.abc import Iterable
 
 from forebay.api.v1alpha1 import Service, Store
+from forebay.common.command_errors import CliError
+from forebay.common.network.address import Address
 from forebay.runtime.network.acceptor import bind
-from forebay.runtime.network.address import Address
 from forebay.runtime.network.dual_stack import IPV4_LOCALHOST, IPV6_LOOPBACK
-from forebay.util.command_errors import CliError
 
 STOP_OTHER = "Stop the program that listens there, such as RabbitMQ, Mosquitto or another `forebay up`"
 

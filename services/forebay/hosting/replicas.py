@@ -7,11 +7,13 @@ import socket
 from typing import TYPE_CHECKING
 
 from forebay.client.channels import FastReconnectSettings
-from forebay.runtime import ClientChannel, SystemClock, in_cluster
-from forebay.runtime.errors import SettingsError
+from forebay.common.clock import SystemClock
+from forebay.common.errors import SettingsError
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.security.certificates import ServerAsClient
+from forebay.runtime import in_cluster
 from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
 from forebay.runtime.host_environment import HostEnvironment
-from forebay.runtime.security.certificates import ServerAsClient
 
 if TYPE_CHECKING:  # The functions import their own service, since a pod runs only one.
     from pathlib import Path

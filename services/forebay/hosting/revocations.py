@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from forebay.api.errors import SecretError
-from forebay.api.manifest_files import find_documents
+from forebay.api.files.manifest_files import find_documents
+from forebay.api.files.secret_manifests import is_secret, read_secret
 from forebay.api.manifests import identify
-from forebay.api.secret_manifests import is_secret, read_secret
 from forebay.api.v1alpha1 import KINDS
 from forebay.runtime import Secret
 from forebay.runtime.config.narrowing import Manifest, StatedConfig

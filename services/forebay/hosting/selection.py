@@ -10,9 +10,9 @@ from forebay.api import Manifests
 from forebay.api.v1alpha1 import Compaction, Outfeed, Peerfeed, Store, StoreUser
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackup
+from forebay.common.command_errors import InputError
 from forebay.hosting.service_kind import KINDS, service_resources
 from forebay.hosting.spill_compactions import packs_by_threshold
-from forebay.util.command_errors import InputError
 
 
 def all_services(manifests: Manifests) -> Sequence[ServiceResource]:

@@ -14,6 +14,9 @@ import structlog
 from forebay.api import ApiError, Manifests, read_files, with_uids
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1 import Spill, Store
+from forebay.common import private_sockets
+from forebay.common.command_errors import InputError
+from forebay.common.errors import FailedPreconditionError
 from forebay.hosting.addresses import grpc_address, names_by_address, service_aliases
 from forebay.hosting.data_directories import warn_of_unused
 from forebay.hosting.default_broker import DefaultBroker
@@ -29,10 +32,7 @@ from forebay.hosting.shutdown_limit import limit_shutdown
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, ResourceResult, Service, serve
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.config.narrowing import narrowed
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.runtime.host_environment import HostEnvironment
-from forebay.util import private_sockets
-from forebay.util.command_errors import InputError
 
 ServiceSelector = Callable[[Manifests], Sequence[ServiceResource]]
 """Selects the services to run from the manifests. Raises `InputError` if that is not possible."""

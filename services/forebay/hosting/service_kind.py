@@ -10,8 +10,8 @@ from pathlib import Path
 from forebay.api import Manifests
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Shovel, Store
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
 from forebay.hosting.addresses import grpc_address, nntp_host
-from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.service import ResourceService
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import structlog
 
-from forebay.util.termination import exit_now
+from forebay.common.termination import exit_now
 
 CLOSE_SECONDS = 2.0
 """Grace period after the drain timeout, in which a service can still close before the process is forced to exit."""

@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from importlib.util import find_spec
 
-from forebay.util.command_errors import InputError
-from forebay.util.extras import install_hint
+from forebay.common.command_errors import InputError
+from forebay.common.extras import install_hint
 
 PROGRAM = "forebay_spark"
 

@@ -18,16 +18,16 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import structlog
 
 from forebay.api import ApiError, Manifests
-from forebay.api.spill_threshold import SpillWatch, has_missed_a_service
+from forebay.api.jobs.spill_threshold import SpillWatch, has_missed_a_service
+from forebay.api.jobs.stored_bytes import AFTER, BEFORE
+from forebay.api.spill_usage import combined_usage
 from forebay.api.v1alpha1 import Compaction, CompactionSpec, Job, Spill
 from forebay.api.v1alpha1 import Service as ServiceResource
+from forebay.common.command_errors import InputError
+from forebay.common.errors import FieldError
 from forebay.hosting.job_runner import COMMAND, JobExit, run_job, spark_options
 from forebay.hosting.managed_spills import spill_of
 from forebay.hosting.spark_program import check_installed, format_options
-from forebay.runtime.errors import FieldError
-from forebay.util.command_errors import InputError
-from forebay.util.spill_usage import combined_usage
-from forebay.util.stored_bytes import AFTER, BEFORE
 
 if TYPE_CHECKING:
     from forebay.hosting.service_group import ServiceGroup

@@ -11,8 +11,8 @@ from typing import Annotated
 from prometheus_client.metrics_core import GaugeMetricFamily, Metric
 from pydantic import Field
 
+from forebay.common.plurals import Count
 from forebay.runtime.service import Degradation
-from forebay.util.plurals import Count
 
 MESSAGES_LOST = "MessagesLost"
 DATA_MISSING = "DataMissing"

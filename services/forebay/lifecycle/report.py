@@ -13,12 +13,12 @@ import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.api.quantities import format_duration
+from forebay.common.clock import Clock
+from forebay.common.plurals import Count
 from forebay.lifecycle import losses
 from forebay.lifecycle.catalog import CatalogEntry
 from forebay.lifecycle.losses import DATA_MISSING, Loss
-from forebay.runtime.clock import Clock
 from forebay.runtime.service import Degradation
-from forebay.util.plurals import Count
 
 EXPIRY_SHOWN_SECONDS = 24 * 3600
 NAMES_SHOWN = 5

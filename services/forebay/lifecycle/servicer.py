@@ -10,16 +10,16 @@ from pydantic import ValidationError
 
 from forebay.api.v1alpha1 import Reference
 from forebay.api.violations import violations
+from forebay.common.cancellation import shielded
+from forebay.common.errors import UnavailableError, invalid_field
 from forebay.lifecycle.catalog import DataState
 from forebay.lifecycle.losses import Loss
 from forebay.lifecycle.manager import LifecycleManager
 from forebay.lifecycle.report import DetachedData
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
 from forebay.pb.lifecycle.v1.lifecycle_pb2_grpc import LifecycleServiceServicer, add_LifecycleServiceServicer_to_server
-from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.monitoring.audit import record_action
-from forebay.util.cancellation import shielded
 
 Context = grpc.aio.ServicerContext[Any, Any]
 

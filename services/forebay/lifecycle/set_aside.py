@@ -5,8 +5,8 @@ The records are saved in the service's catalog file.
 
 from dataclasses import dataclass, field
 
+from forebay.common.plurals import Count
 from forebay.lifecycle.losses import MESSAGES_LOST, Loss
-from forebay.util.plurals import Count
 
 
 @dataclass(frozen=True)

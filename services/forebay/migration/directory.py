@@ -13,13 +13,13 @@ from tempfile import NamedTemporaryFile, TemporaryDirectory
 from typing import Any
 
 from forebay.api import ManifestError, read_files
-from forebay.api.document import Document, parse_documents
-from forebay.api.foreign_objects import is_foreign
+from forebay.api.files.document import Document, parse_documents
+from forebay.api.files.foreign_objects import is_foreign
+from forebay.api.files.manifest_files import KUSTOMIZATION_FILES, SUFFIXES, find_documents
+from forebay.api.files.text_file import MAX_TEXT_BYTES, read_text
 from forebay.api.kubectl_forms import adopt_kubectl_forms
-from forebay.api.manifest_files import KUSTOMIZATION_FILES, SUFFIXES, find_documents
 from forebay.api.serialization import dump_manifests
-from forebay.api.text_file import MAX_TEXT_BYTES, read_text
-from forebay.util.command_errors import InputError
+from forebay.common.command_errors import InputError
 
 Manifest = dict[str, Any]
 PRIVATE = 0o600

@@ -6,10 +6,10 @@ from collections.abc import Sequence
 from hashlib import sha256
 from pathlib import Path
 
+from forebay.common.command_errors import CliError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.properties import Properties, exchange_of
-from forebay.util.command_errors import CliError
 
 
 def record_duplicates(path: Path, queue: str, messages: Sequence[pb.Message]) -> None:

@@ -11,11 +11,11 @@ import re2
 from pydantic import BaseModel, ValidationError
 
 from forebay.api.password_file import parse_password_file
+from forebay.common.command_errors import InputError
+from forebay.common.qualified_names import DEFAULT_HOST, qualify
 from forebay.migration.directory import Manifest, ManifestDirectory, title_of, write_file
 from forebay.migration.neighbors import Neighbors
 from forebay.migration.store_merge import SettingChange, merge_store
-from forebay.util.command_errors import InputError
-from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 RECORD_FILE = ".forebay-imports"
 """Name of the file, in a manifest directory, that records what earlier runs of `forebay import` generated.

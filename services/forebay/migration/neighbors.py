@@ -22,10 +22,10 @@ import re2
 from forebay.api.v1alpha1 import PolicyTarget
 from forebay.api.v1alpha1.store import MQTT_LISTENERS, StoreSpec
 from forebay.api.values import RegularExpression
+from forebay.common.command_errors import InputError
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.migration.directory import Manifest, title_of
 from forebay.migration.store_merge import HOSTS, MAX_SIZE, Path, SettingChange, Settings, Spec, flatten, nest
-from forebay.util.command_errors import InputError
-from forebay.util.qualified_names import DEFAULT_HOST
 
 DEFAULTS = "queueDefaults"
 LISTENERS = "listeners"

@@ -3,8 +3,8 @@
 import math
 from collections.abc import Callable
 
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import ServiceError
+from forebay.common.clock import Clock
+from forebay.common.errors import ServiceError
 
 QUIET_SECONDS = 60.0
 """Seconds without a failure after which the next failure counts as a new outage."""

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 import yaml
 
 from forebay.announcer.errors import ForwardersFileError
-from forebay.api.document import Loader
+from forebay.api.files.document import Loader
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1.metadata import API_VERSION
 

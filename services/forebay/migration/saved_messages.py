@@ -11,8 +11,8 @@ from contextlib import suppress
 from hashlib import sha256
 from pathlib import Path
 
+from forebay.common.command_errors import CliError
 from forebay.migration.directory import write_file
-from forebay.util.command_errors import CliError
 
 DIRECTORY = "unconfirmed-messages"
 

@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
 from forebay.api.v1alpha1.store import StoreSpec
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 
 Spec = dict[str, Any]
 Path = tuple[str, ...]

@@ -8,11 +8,11 @@ from threading import Lock
 from time import perf_counter
 from typing import NoReturn
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.disk import Disk, File, settle
 from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFailedError
 from forebay.msgstore.reserve import NO_SPACE
 from forebay.msgstore.stats import QueueIndexStats
-from forebay.util.library_log import LibraryLogger
 
 log = LibraryLogger(__name__)
 

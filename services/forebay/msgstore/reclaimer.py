@@ -9,15 +9,15 @@ from contextlib import suppress
 from threading import Event
 from time import monotonic
 
+from forebay.common.clock import Clock
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies.store import MessageStore
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
 from forebay.msgstore.queue_index.checkpoint_group import checkpoint_group
 from forebay.msgstore.queue_index.usage import IndexUsage, Reclaim
 from forebay.msgstore.reserve import Reserve
-from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished, in_thread
-from forebay.util.library_log import LibraryLogger
 
 ROUND_SECONDS = 1.0
 MAX_CHECKPOINTS = 100

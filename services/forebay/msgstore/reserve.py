@@ -12,8 +12,8 @@ from pathlib import Path
 from threading import RLock
 from typing import Protocol, TypeVar
 
-from forebay.util.library_log import LibraryLogger
-from forebay.util.os_features import UNSUPPORTED, ZERO_BLOCK
+from forebay.common.library_log import LibraryLogger
+from forebay.common.os_features import UNSUPPORTED, ZERO_BLOCK
 
 T = TypeVar("T")
 

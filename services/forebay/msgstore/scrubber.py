@@ -6,11 +6,11 @@ It covers the files that recovery did not read at startup.
 import asyncio
 from collections.abc import Callable, Sequence
 
+from forebay.common.clock import Clock
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.errors import MessageStoreError
 from forebay.msgstore.queue_index.index import QueueIndex
-from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished, in_thread
-from forebay.util.library_log import LibraryLogger
 
 PAUSE_SECONDS = 30.0
 """Delay before each pass over the indexes. The first delay lets clients reconnect after a start."""

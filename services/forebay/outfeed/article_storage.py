@@ -15,6 +15,8 @@ import structlog
 
 from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupSource
+from forebay.common.clock import Clock
+from forebay.common.errors import SettingsError
 from forebay.msgstore import DiskFullError, MessageStore, RealDisk, StoreFailedError, StoreSettings
 from forebay.msgstore.bodies.buffered_index import BufferedIndex
 from forebay.msgstore.damage_log import DamageLog
@@ -32,8 +34,6 @@ from forebay.outfeed.log.outcome_log import OutcomeLog
 from forebay.outfeed.log.unsynced_tail import restore_tail
 from forebay.outfeed.paused_peers import PausedPeers
 from forebay.runtime.allocator import reuse_large_buffers
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import SettingsError
 from forebay.runtime.tasks import finished
 
 log = structlog.stdlib.get_logger(__name__)

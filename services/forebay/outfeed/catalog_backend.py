@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from forebay.api.v1alpha1 import Outfeed
+from forebay.common.errors import FieldViolation
 from forebay.lifecycle.catalog import CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.children import child_specs
 from forebay.lifecycle.manager import DesiredState, LifecycleBackend
@@ -16,7 +17,6 @@ from forebay.outfeed.misconfigured import misconfigured_options
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering.peer_options import PeerOptions
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import FieldViolation
 
 KIND = "Peerfeed"
 

@@ -17,6 +17,9 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from forebay.common.cancellation import shielded
+from forebay.common.clock import Clock, wall_ms
+from forebay.common.turns import Turn
 from forebay.feed_log.log_segment import LogRecord
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
 from forebay.outfeed.article_storage import ArticleStorage
@@ -28,10 +31,7 @@ from forebay.outfeed.incoming.path_header import with_identity
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.token import Token, make_tokens, message_key
 from forebay.runtime.byte_budget import ByteBudget
-from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.monitoring.throttled_log import DETAILED, HOURLY, ThrottledLog
-from forebay.util.cancellation import shielded
-from forebay.util.turns import Turn
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.peerfeed import Peerfeed

@@ -6,6 +6,8 @@ from contextlib import suppress
 
 import structlog
 
+from forebay.common.clock import Clock, wall_ms
+from forebay.common.errors import FieldViolation, NotFoundError, Resource, UnavailableError
 from forebay.msgstore import DiskFullError
 from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.disk_space import DropPacer
@@ -15,8 +17,6 @@ from forebay.outfeed.masterfeed import Masterfeed
 from forebay.outfeed.peering.flow import PeerContext
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_options import PeerOptions
-from forebay.runtime.clock import Clock, wall_ms
-from forebay.runtime.errors import FieldViolation, NotFoundError, Resource, UnavailableError
 from forebay.runtime.tasks import Supervisor, finished
 from forebay.spill import Change, Spill, SpillError, StateEvent
 

@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from forebay.api.v1alpha1 import NntpListener
+from forebay.common.networks import parse_network
 from forebay.outfeed.incoming.access import ListenerAccess
 from forebay.runtime.security.secret import Secret
-from forebay.util.networks import parse_network
 
 
 def restricted_access(

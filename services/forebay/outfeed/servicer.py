@@ -8,6 +8,17 @@ from typing import TYPE_CHECKING, Any
 
 import grpc
 
+from forebay.common.cancellation import shielded
+from forebay.common.clock import Clock, wall_ms
+from forebay.common.errors import (
+    FailedPreconditionError,
+    FieldViolation,
+    InvalidArgumentError,
+    NotFoundError,
+    ResourceExhaustedError,
+    UnavailableError,
+    invalid_field,
+)
 from forebay.outfeed import withdrawal
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import IntakeResult, Verdict
@@ -19,23 +30,12 @@ from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_status import peer_refusals, peer_status
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceServicer
-from forebay.runtime.clock import Clock, wall_ms
-from forebay.runtime.errors import (
-    FailedPreconditionError,
-    FieldViolation,
-    InvalidArgumentError,
-    NotFoundError,
-    ResourceExhaustedError,
-    UnavailableError,
-    invalid_field,
-)
 from forebay.runtime.grpc.handlers import send_heartbeats
 from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.grpc.response_size import (
     split,
 )
 from forebay.runtime.monitoring.audit import record_action
-from forebay.util.cancellation import shielded
 
 if TYPE_CHECKING:
     from forebay.outfeed.components import OutfeedComponents

@@ -6,12 +6,12 @@ It marks the articles in the feed log as no longer needed.
 import asyncio
 from collections.abc import Sequence
 
+from forebay.common.cancellation import shielded
+from forebay.common.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
 from forebay.outfeed.components import OutfeedComponents
 from forebay.outfeed.incoming.article import message_id_problem, printable_id
 from forebay.outfeed.token import message_key
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
-from forebay.util.cancellation import shielded
 
 MAX_MESSAGE_IDS = 1000
 BATCH = 20

@@ -4,11 +4,11 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 
+from forebay.common.errors import UnavailableError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.frames import FrameConnection
 from forebay.router.attachment import LINK_CLOSED, Attachment
 from forebay.router.processes import RETRY_SECONDS, ProcessTable
-from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.response_size import BATCH_BYTES, split
 
 type Write = Callable[[pb.AttachResponse], Awaitable[None]]

@@ -6,6 +6,7 @@ from operator import attrgetter
 from typing import Any, TypeVar
 
 from forebay.api.access.roles import RECEIVER
+from forebay.common.clock import wall_ms
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import MAX_ADDRESS_LENGTH, MAX_NAME_LENGTH, check_name, split
 from forebay.protocols.router.endpoint.request_buffer import MAX_ITEMS
@@ -29,7 +30,6 @@ from forebay.router.outlet import MAX_UNREAD_RECEIPTS
 from forebay.router.registry import ThreadRecord
 from forebay.router.role_filter import RoleFilter
 from forebay.router.switch import Switch
-from forebay.runtime.clock import wall_ms
 
 T = TypeVar("T", pb.Receipt, pb.Signal)
 

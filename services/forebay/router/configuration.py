@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from forebay.api import read_objects
 from forebay.api.v1alpha1 import Router, RouterLink, Spill
+from forebay.common.errors import FieldError
 from forebay.router.specs import link_settings
 from forebay.runtime.base_service import BaseSelection
-from forebay.runtime.errors import FieldError
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.spill.resource import is_used, spill_url
 

@@ -6,8 +6,8 @@ The router can then forward each notice only once, and resend it to routers that
 from collections import OrderedDict, deque
 from typing import NamedTuple
 
+from forebay.common.sizes import MEBIBYTE
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.util.sizes import MEBIBYTE
 
 MAX_NOTICES = 10_000
 MAX_AGE_MS = 1 << 50

@@ -8,6 +8,7 @@ Urgent broadcasts to a connected endpoint are not buffered.
 from collections.abc import Callable, Collection
 from typing import NamedTuple
 
+from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import MULTICAST
 from forebay.protocols.router.message import ENVELOPE_BYTES
@@ -16,7 +17,6 @@ from forebay.router.group_routes import GroupRoutes
 from forebay.router.outlet import Outlet
 from forebay.router.registry import ThreadRegistry
 from forebay.router.settings import OutletLimits
-from forebay.runtime.clock import Clock
 
 MAX_NAME_BYTES = ENVELOPE_BYTES // 2
 """Limit on the total bytes of the names of one client process's slow Router threads.

@@ -7,6 +7,7 @@ from functools import partial
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.router.gateway.gateway import Gateway
 from forebay.router.links.dialer import DialerSet, accept_udp
 from forebay.router.links.neighbors import NeighborTable
@@ -17,7 +18,6 @@ from forebay.router.overflow.overflow_pump import OverflowPump
 from forebay.router.processes import ProcessTable
 from forebay.router.settings import RouterSettings
 from forebay.router.switch import Switch
-from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import Spill
 

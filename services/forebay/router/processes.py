@@ -4,6 +4,7 @@ from collections import OrderedDict
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
 from forebay.protocols.router.errors import BadNameError
@@ -11,7 +12,6 @@ from forebay.protocols.router.skal import ALARM_NO_HEARTBEAT, ALARM_PROCESS_CRAS
 from forebay.router.attachment import NO_HEARTBEAT, Attachment
 from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
 
 if TYPE_CHECKING:
     from forebay.router.outlet import Outlet

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 from forebay.api.access.methods import LINK
 from forebay.api.access.policy import Policy
 from forebay.api.v1alpha1 import AccessRule, Router
+from forebay.common.errors import CertificateError, FieldViolation
+from forebay.common.network.address import Address, with_alias
 from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, ALARM_RECIPIENT_STALLED
 from forebay.router.configuration import RouterEnvironment, Selection, select
 from forebay.router.links.settings import LinksSettings
@@ -18,8 +20,6 @@ from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.socket_listeners import SocketListeners
 from forebay.router.specs import domain_rules, retry_settings, router_settings
 from forebay.runtime.base_service import NOT_CONFIGURED
-from forebay.runtime.errors import CertificateError, FieldViolation
-from forebay.runtime.network.address import Address, with_alias
 from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
@@ -32,8 +32,8 @@ if TYPE_CHECKING:
     import grpc
     from prometheus_client.metrics_core import Metric
 
+    from forebay.common.clock import Clock
     from forebay.runtime.base_service import NamespacedName, Violations
-    from forebay.runtime.clock import Clock
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
     from forebay.runtime.grpc.socket_context import GrpcServerInfo

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any
 import grpc
 
 from forebay.api.access.methods import ATTACH, PARTS
+from forebay.common.ending import hand_over, until
+from forebay.common.errors import UnavailableError, invalid_field
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceServicer as GeneratedServicer
 from forebay.pb.router.v1.router_pb2_grpc import add_RouterServiceServicer_to_server
@@ -20,7 +22,6 @@ from forebay.router.socket_listeners import Connection, SocketListeners
 from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
-from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.handlers import send_heartbeats
 from forebay.runtime.grpc.interceptor import caller_of
@@ -29,7 +30,6 @@ from forebay.runtime.grpc.response_size import (
     split,
 )
 from forebay.runtime.security.access import Caller
-from forebay.util.ending import hand_over, until
 
 if TYPE_CHECKING:
     from forebay.router.attachment import Attachment

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 
+from forebay.common.sizes import MEBIBYTE
 from forebay.protocols.router.address import DEFAULT_DOMAIN
 from forebay.protocols.router.liveness import HeartbeatTerms
-from forebay.util.sizes import MEBIBYTE
 
 
 @dataclass(frozen=True)

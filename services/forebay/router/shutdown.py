@@ -11,8 +11,8 @@
 
 import asyncio
 
+from forebay.common.ending import hand_over, until
 from forebay.router.node import RouterNode
-from forebay.util.ending import hand_over, until
 
 WORK_SHARE = 0.8
 """The fraction of the shutdown grace period in which subscribers and running calls may finish their work."""

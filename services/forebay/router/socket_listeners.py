@@ -12,9 +12,12 @@ from typing import TYPE_CHECKING, Any, cast
 import structlog
 
 from forebay.api.access.methods import ATTACH
+from forebay.common.errors import InsecureBindError, InvalidArgumentError, UnavailableError
+from forebay.common.network.address import Address, check_plaintext, parse_address
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.common.security.tls import SocketTls
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.frames import FrameConnection, FrameError, unix_address
-from forebay.runtime.errors import InsecureBindError, InvalidArgumentError, UnavailableError
 from forebay.runtime.grpc.connections import connection_limit
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketContext
 from forebay.runtime.network.acceptor import (
@@ -24,10 +27,7 @@ from forebay.runtime.network.acceptor import (
     bind,
     peer_name,
 )
-from forebay.runtime.network.address import Address, check_plaintext, parse_address
 from forebay.runtime.security.access import Caller
-from forebay.runtime.security.certificates import CertificateDirectory
-from forebay.runtime.security.tls import SocketTls
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Context

@@ -5,10 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import LinkTransport
+from forebay.common.network.address import with_alias
 from forebay.router.links.settings import DomainRule, LinkSettings
 from forebay.router.links.window import RetrySettings
 from forebay.router.settings import NameRule, OutletLimits, RouterSettings
-from forebay.runtime.network.address import with_alias
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

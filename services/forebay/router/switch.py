@@ -6,6 +6,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Protocol, TypeVar
 
+from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
 from forebay.protocols.router.events import Failure
@@ -34,7 +35,6 @@ from forebay.router.registry import ThreadRecord, ThreadRegistry
 from forebay.router.settings import RouterSettings
 from forebay.router.traces import Tracer
 from forebay.router.unknown_recipient_buffer import RESTART_FACTOR, UnknownRecipientBuffer
-from forebay.runtime.clock import Clock
 from forebay.runtime.grpc.refusals import Refusals
 
 OutletT = TypeVar("OutletT", bound=Outlet)

@@ -12,8 +12,8 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.runtime.clock import Clock
 
 RESTART_FACTOR = 4
 """The number of grace periods for which a restarted router waits for its clients to reconnect.

@@ -20,12 +20,12 @@ from forebay.api.model import Model
 from forebay.api.narrowing.services import common_policy, narrowed_service
 from forebay.api.narrowing.stated import stated_field
 from forebay.api.v1alpha1 import KINDS, Announcer, ConduitNode, Outfeed, Router, Shovel, Store
-from forebay.runtime.clock import Clock, SystemClock
+from forebay.common.clock import Clock, SystemClock
+from forebay.common.errors import FieldError, FieldViolation
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.data_directory import DataDirectoryLock
-from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.service import Degradation, ResourceService
 from forebay.runtime.tasks import Supervisor
 

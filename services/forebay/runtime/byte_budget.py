@@ -5,7 +5,7 @@ from collections import deque
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from forebay.runtime.errors import ResourceExhaustedError
+from forebay.common.errors import ResourceExhaustedError
 
 
 class ByteBudget:

@@ -3,7 +3,7 @@
 import os
 from pathlib import Path
 
-from forebay.runtime.errors import SettingsError
+from forebay.common.errors import SettingsError
 from forebay.runtime.leases.file_lease import FileLease
 
 LOCK = "lock"

@@ -13,14 +13,16 @@ from grpc_reflection.v1alpha import reflection
 from prometheus_client.metrics_core import Metric
 from structlog.contextvars import bound_contextvars
 
+from forebay.common.clock import SystemClock
+from forebay.common.errors import DrainTimeoutError
+from forebay.common.network.address import parse_address
+from forebay.common.security.certificates import CertificateDirectory
 from forebay.pb.config.v1 import config_pb2
 from forebay.pb.config.v1.config_pb2_grpc import add_ConfigServiceServicer_to_server
-from forebay.runtime.clock import SystemClock
 from forebay.runtime.config.applier import Configuration
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.config.servicer import ConfigServicer
-from forebay.runtime.errors import DrainTimeoutError
 from forebay.runtime.grpc.accepts import AcceptingServer
 from forebay.runtime.grpc.connections import (
     connection_limit,
@@ -41,11 +43,9 @@ from forebay.runtime.monitoring.host_metrics import host_metrics
 from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring.server import MonitoringServer
 from forebay.runtime.monitoring.tracing import make_tracing
-from forebay.runtime.network.address import parse_address
 from forebay.runtime.problem_log import log_problems
 from forebay.runtime.python_gc import collect_regularly, freeze_after_startup
 from forebay.runtime.security.access import HEALTH, Authorizer
-from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.peer_certificates import CertificateChecker
 from forebay.runtime.service import ResourceService, Service
 from forebay.runtime.signals import Reload, Signals

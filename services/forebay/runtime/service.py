@@ -14,12 +14,12 @@ if TYPE_CHECKING:  # Spark workers reach this module through `Degradation`, and 
 
     from forebay.api.access.policy import Policy
     from forebay.api.access.series import ClientSeries
+    from forebay.api.spill_usage import SpillUsage
     from forebay.runtime.config.changes import Identity, Plan
     from forebay.runtime.config.document import ConfigDocument
     from forebay.runtime.config.revisions import ResourceResult
     from forebay.runtime.grpc.handlers import Handler as RpcHandler
     from forebay.runtime.tasks import Supervisor
-    from forebay.util.spill_usage import SpillUsage
 
 GRACE_SECONDS = 10.0
 """Seconds for which a remote peer or endpoint may fail before the service reports itself as degraded.

@@ -6,10 +6,10 @@ from random import Random
 
 import structlog
 
-from forebay.runtime.backoff import Backoff, BackoffSettings
-from forebay.runtime.clock import Clock, SystemClock
-from forebay.runtime.errors import TaskCrashedError
-from forebay.runtime.grpc.cancellation import is_cancelled
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.clock import Clock, SystemClock
+from forebay.common.errors import TaskCrashedError
+from forebay.common.grpc.cancellation import is_cancelled
 
 Work = Callable[[], Awaitable[None]]
 

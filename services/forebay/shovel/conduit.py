@@ -6,10 +6,10 @@ from datetime import UTC, datetime
 
 from forebay.api.v1alpha1.shovel import ConduitDestination, ConduitSource
 from forebay.client.conduitservice import ConduitClient, Consumer, Publisher
+from forebay.common.grpc.proto_wire import field_header
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Message
 from forebay.protocols.conduit.deliver_call import DeliverCall
-from forebay.runtime.grpc.proto_wire import field_header
 from forebay.shovel.endpoints import BATCH_MESSAGES, FIRST_HOP, Envelope, Location, Outcome, Source, Stream
 
 PREFETCH = 4 * BATCH_MESSAGES

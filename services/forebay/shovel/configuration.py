@@ -16,15 +16,15 @@ from forebay.api.v1alpha1.shovel import (
     StoreSource,
 )
 from forebay.client.store.messages import TOPIC_EXCHANGE
+from forebay.common.errors import FieldError
+from forebay.common.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 from forebay.protocols.conduit.uri import matches, uri_error
 from forebay.protocols.router.address import MAX_NAME_LENGTH, check_address, qualified
 from forebay.protocols.router.errors import BadNameError
 from forebay.runtime.base_service import BaseSelection, NamespacedName
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import FieldError
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.security.secret import Secret
-from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 
 from forebay.client.shovel import ADDRESS_HEADER, REASON_HEADER, SHOVEL_HEADER
-from forebay.runtime import Clock
+from forebay.common.clock import Clock
 from forebay.shovel.endpoints import BATCH_BYTES, BATCH_MESSAGES, Envelope, Source, size_of
 from forebay.shovel.progress import MAX_PROBLEM_LENGTH, Progress
 from forebay.shovel.sender import Sender

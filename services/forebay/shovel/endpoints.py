@@ -8,8 +8,8 @@ from typing import Any, NamedTuple, Protocol, runtime_checkable
 
 from forebay.client.router import FieldValue
 from forebay.client.shovel import HOPS_HEADER
+from forebay.common.errors import ForebayError
 from forebay.pb.store.v1.store_pb2 import Message
-from forebay.runtime.errors import ForebayError
 
 BATCH_MESSAGES = 1024
 """Maximum number of messages in a batch.

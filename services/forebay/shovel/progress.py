@@ -4,7 +4,7 @@ from collections import deque
 
 import structlog
 
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
 
 MAX_PROBLEM_LENGTH = 1000

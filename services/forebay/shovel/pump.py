@@ -8,7 +8,8 @@ from math import inf
 from random import Random
 from typing import Any
 
-from forebay.runtime import Backoff, Clock
+from forebay.common.backoff import Backoff
+from forebay.common.clock import Clock
 from forebay.runtime.host import cancel_and_wait
 from forebay.shovel.dead_letters import DeadLetters
 from forebay.shovel.endpoints import (

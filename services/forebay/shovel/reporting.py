@@ -6,11 +6,11 @@ from datetime import timedelta
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.api.v1alpha1 import Shovel
+from forebay.common.plurals import Count
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.runtime.service import GRACE_SECONDS, Degradation
 from forebay.shovel.configuration import ResolvedEndpoint
 from forebay.shovel.progress import Progress
-from forebay.util.plurals import Count
 
 PREFIX = "forebay_shovel"
 STALL_SECONDS = 60.0

@@ -10,8 +10,9 @@ from random import Random
 
 import structlog
 
-from forebay.runtime import Backoff, BackoffSettings, Clock
-from forebay.runtime.errors import ForebayError
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.clock import Clock
+from forebay.common.errors import ForebayError
 from forebay.shovel.endpoints import BATCH_MESSAGES, Destination, Envelope, GradualDestination, OpenDestination, Outcome
 from forebay.shovel.progress import EndpointHealth
 

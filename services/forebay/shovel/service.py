@@ -13,13 +13,13 @@ from structlog.contextvars import bound_contextvars
 
 from forebay.api.v1alpha1 import Shovel
 from forebay.api.v1alpha1 import shovel as api
+from forebay.common.clock import Clock
+from forebay.common.errors import UnavailableError
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.pb.shovel.v1.shovel_pb2_grpc import ShovelServiceServicer, add_ShovelServiceServicer_to_server
 from forebay.runtime.base_service import NOT_CONFIGURED, BaseService, NamespacedName
-from forebay.runtime.clock import Clock
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
-from forebay.runtime.errors import UnavailableError
 from forebay.runtime.host import cancel_and_wait
 from forebay.runtime.service import Degradation
 from forebay.shovel import conduit, outfeed, reporting, router, store_destination, store_source

@@ -10,10 +10,10 @@ from forebay.api.v1alpha1.shovel import StoreDestination
 from forebay.client import Store
 from forebay.client.store.messages import TOPIC_EXCHANGE
 from forebay.client.store.target import PublishTarget, Route
+from forebay.common.clock import Clock
+from forebay.common.qualified_names import describe, qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import Clock
 from forebay.shovel.endpoints import BATCH_BYTES, Envelope, Location, Outcome
-from forebay.util.qualified_names import describe, qualify, split
 
 BLOCKED_SECONDS = 1.0
 """Seconds after which the shovel cancels a blocked publish request, if its messages have TTLs.

@@ -21,11 +21,12 @@ from forebay.client.request_writer import RequestWriter
 from forebay.client.shovel import HOPS_HEADER
 from forebay.client.store.messages import mark_forwarded
 from forebay.client.store.primary_discovery import cut_off
+from forebay.common.clock import Clock
+from forebay.common.errors import ForebayError
+from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import Clock
-from forebay.runtime.errors import ForebayError
-from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.protocols.store.queue_depth import total_messages
 from forebay.runtime.host import cancel_and_wait
 from forebay.shovel.endpoints import (
     BATCH_BYTES,
@@ -39,7 +40,6 @@ from forebay.shovel.endpoints import (
     Stream,
     parse_hops,
 )
-from forebay.util.queue_depth import total_messages
 
 PREFETCH = 2 * BATCH_MESSAGES
 """Maximum number of unacknowledged deliveries, not counting those that wait to be dead-lettered.

@@ -6,12 +6,12 @@ from pathlib import Path
 
 import structlog
 
+from forebay.api.spill_usage import SpillUsage, describe_filling
 from forebay.api.v1alpha1 import Durability
 from forebay.runtime.service import LISTED_BACKLOGS, SpillBacklog
 from forebay.spill.client import Spill
 from forebay.spill.errors import SpillSettingsError
 from forebay.spill.resource import client_settings
-from forebay.util.spill_usage import SpillUsage, describe_filling
 
 log = structlog.stdlib.get_logger(__name__)
 

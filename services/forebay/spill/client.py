@@ -6,6 +6,7 @@ from contextlib import AbstractAsyncContextManager, suppress
 from dataclasses import replace
 from functools import partial
 
+from forebay.api.spill_usage import SpillUsage, combined_usage, limited_usage
 from forebay.runtime import Supervisor
 from forebay.spill.errors import SpillAnswerError, SpillCheckError, SpillError, SpillFullError, SpillSettingsError
 from forebay.spill.keys import (
@@ -37,7 +38,6 @@ from forebay.spill.sharing.fill_monitor import FillMonitor
 from forebay.spill.spool.context import SpoolContext
 from forebay.spill.spool.spool import Spool
 from forebay.spill.timetable import Timetable
-from forebay.util.spill_usage import SpillUsage, combined_usage, limited_usage
 
 
 class Spill:

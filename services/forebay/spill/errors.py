@@ -1,6 +1,6 @@
 """Errors of the spill package. All derive from `SpillError`."""
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from forebay.spill.durable import Durable
 
 RELOAD_REMEDY = "try again once the service has loaded its data from Redis"

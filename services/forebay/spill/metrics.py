@@ -7,8 +7,8 @@ from dataclasses import dataclass
 import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, Metric
 
+from forebay.common.plurals import Count
 from forebay.runtime.service import Degradation
-from forebay.util.plurals import Count
 
 
 @dataclass(slots=True)

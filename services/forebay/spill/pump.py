@@ -14,7 +14,7 @@ from typing import ClassVar, NoReturn, Protocol, TypeVar
 
 import structlog
 
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
 from forebay.spill.client import Spill
 from forebay.spill.errors import LeaseLostError, SpillError, SpillFullError
 

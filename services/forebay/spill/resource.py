@@ -6,8 +6,8 @@ from pathlib import Path
 
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Durability, Outfeed, Router, SecretReference, Spill
 from forebay.api.v1alpha1.spill import Persistence, SpillSpec
+from forebay.common.errors import FieldError
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import FieldError
 from forebay.runtime.host_environment import ManagedUrl
 from forebay.runtime.leases.holder import holder
 from forebay.spill.errors import SpillSettingsError

@@ -5,12 +5,12 @@ from typing import Any, ClassVar
 
 from prometheus_client.metrics_core import Metric
 
+from forebay.api.spill_usage import FILLING_REASON, UNAVAILABLE_REASON, SpillUsage
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router
 from forebay.runtime.base_service import BaseSelection, BaseService
 from forebay.runtime.service import Degradation, SpillBacklog
 from forebay.spill.binding import SpillBinding
 from forebay.spill.service_metrics import spill_metrics
-from forebay.util.spill_usage import FILLING_REASON, UNAVAILABLE_REASON, SpillUsage
 
 
 class SpillingService[R: Announcer | ConduitNode | Outfeed | Router, S: BaseSelection[Any]](BaseService[R, S]):

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Literal
 
-from forebay.runtime import BackoffSettings
+from forebay.common.backoff import BackoffSettings
 from forebay.spill.errors import SpillSettingsError
 
 RESTART = BackoffSettings()

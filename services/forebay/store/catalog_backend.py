@@ -11,12 +11,16 @@ from typing import TYPE_CHECKING
 from forebay.api.batch_cache import BatchCache
 from forebay.api.store_names import team_of
 from forebay.api.v1alpha1 import Store, StoreQueue, StoreSpec
+from forebay.common.cancellation import shielded
+from forebay.common.errors import FailedPreconditionError, FieldViolation, NotFoundError
+from forebay.common.plurals import Count
+from forebay.common.qualified_names import DEFAULT_HOST
+from forebay.common.turns import in_turns
 from forebay.lifecycle.catalog import CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.children import child_specs, read_child
 from forebay.lifecycle.manager import DesiredState, LifecycleBackend
 from forebay.lifecycle.report import DetachedData
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import FailedPreconditionError, FieldViolation, NotFoundError
 from forebay.runtime.tasks import in_thread
 from forebay.store import upgrades
 from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
@@ -31,10 +35,6 @@ from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.serving import ServingStore
-from forebay.util.cancellation import shielded
-from forebay.util.plurals import Count
-from forebay.util.qualified_names import DEFAULT_HOST
-from forebay.util.turns import in_turns
 
 if TYPE_CHECKING:
     from forebay.api.v1alpha1 import StoreImportSpec

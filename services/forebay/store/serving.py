@@ -8,8 +8,8 @@ from prometheus_client.metrics_core import Metric
 
 from forebay.api.anonymous_listeners import anonymous_listeners
 from forebay.api.v1alpha1 import StoreSpec
+from forebay.common.clock import Clock
 from forebay.lifecycle.manager import LifecycleManager
-from forebay.runtime.clock import Clock
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
 from forebay.store import upgrades

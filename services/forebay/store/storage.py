@@ -14,6 +14,7 @@ import structlog
 
 from forebay.api.v1alpha1.store import IndexStorage, StoreSpec
 from forebay.backup.restore import RESTORED
+from forebay.common.clock import Clock
 from forebay.msgstore import (
     Disk,
     DiskIndex,
@@ -39,7 +40,6 @@ from forebay.msgstore.wal.logged_indexes import LoggedIndexes
 from forebay.msgstore.wal.trimmer import LogTrimmer
 from forebay.msgstore.worker import Worker
 from forebay.runtime.allocator import reuse_large_buffers
-from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing import queue_directory
 from forebay.store.backing.incarnation import OWNER_MARK, renew_after_restore

@@ -16,9 +16,9 @@ import structlog
 
 from forebay.api.queue_settings import BY_ARGUMENT
 from forebay.api.setting_values import ArgumentError
+from forebay.common.errors import ServiceError
 from forebay.msgstore.wal.files import log_name
 from forebay.pb.store.v1 import mirror_pb2, store_pb2
-from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
 from forebay.store.backing.queue_directory import DATA
 from forebay.store.broker import arguments

@@ -1,6 +1,6 @@
 """The errors of temporary services."""
 
-from forebay.runtime.errors import ForebayError
+from forebay.common.errors import ForebayError
 
 
 class StartError(ForebayError):

@@ -12,10 +12,10 @@ from operator import getitem
 from pathlib import Path
 from typing import Any
 
-from forebay.api.json_stream import quoted
+from forebay.api.files.json_stream import quoted
+from forebay.common.library_log import LibraryLogger
 from forebay.testing.errors import StartError
 from forebay.testing.manifests import Manifest, Resource
-from forebay.util.library_log import LibraryLogger
 
 _WORD = re.compile(r"[-+]?\.?\w[-+.\w]*", re.ASCII)
 """Regular expression for simple words that are valid without quotes anywhere in a YAML document."""
@@ -53,7 +53,7 @@ def _read_files(paths: list[Path]) -> Iterator[Resource]:
     except ImportError:
         yield from _read_without_yaml(paths)
         return
-    from forebay.api.manifest_files import find_literal_documents
+    from forebay.api.files.manifest_files import find_literal_documents
 
     problems: list[str] = []
     warnings: list[str] = []

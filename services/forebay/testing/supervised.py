@@ -4,7 +4,7 @@ import os
 import threading
 
 from forebay.cli.main import app
-from forebay.util.termination import exit_now
+from forebay.common.termination import exit_now
 
 
 def _exit_at_end_of_input() -> None:

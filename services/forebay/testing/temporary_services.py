@@ -16,7 +16,9 @@ from tempfile import TemporaryDirectory
 from types import TracebackType
 from typing import TYPE_CHECKING, ClassVar, Self
 
-from forebay.runtime.errors import ArgumentError, ForebayError
+from forebay.common.cancellation import clean_up, open_in_thread
+from forebay.common.errors import ArgumentError, ForebayError
+from forebay.common.private_sockets import linked_address
 from forebay.testing.errors import StartError
 from forebay.testing.manifest_io import format_manifests, read_manifests
 from forebay.testing.manifests import (
@@ -29,8 +31,6 @@ from forebay.testing.manifests import (
     provide_spills,
     services_in,
 )
-from forebay.util.cancellation import clean_up, open_in_thread
-from forebay.util.private_sockets import linked_address
 
 if TYPE_CHECKING:
     from forebay.client.sync import SyncAnnouncerClient, SyncConduitClient, SyncOutfeedClient, SyncProcess, SyncStore

@@ -5,7 +5,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
-from forebay.api.table_schema import Column, ColumnType
+from forebay.api.jobs.table_schema import Column, ColumnType
 from forebay_spark.connector.dead_letters import ARROW_HISTORY
 from forebay_spark.connector.pages import OPTIONAL_COLUMNS
 from forebay_spark.connector.ranges import LEVEL_POSITIONS

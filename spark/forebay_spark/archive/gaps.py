@@ -6,7 +6,7 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Any, Self
 
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 MAX_GAPS = 100
 """Maximum number of separate reports of missing messages (gaps) per queue.

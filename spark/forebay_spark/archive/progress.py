@@ -10,7 +10,7 @@ from datetime import datetime
 from typing import Any, NamedTuple, Self
 from uuid import uuid4
 
-from forebay.api.archive_claim import CLAIM_PREFIX
+from forebay.api.jobs.archive_claim import CLAIM_PREFIX
 from forebay_spark.archive.gaps import Gap
 from forebay_spark.connector.ranges import QueueRanges
 from forebay_spark.errors import JobError

@@ -11,8 +11,8 @@ from urllib.parse import unquote
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
-from forebay.runtime.object_storage.client import request_seconds
-from forebay.runtime.object_storage.errors import delta_problem
+from forebay.common.object_storage.client import request_seconds
+from forebay.common.object_storage.errors import delta_problem
 from forebay_spark.archive.columns import PARTITION_COLUMNS, TABLE_SCHEMA, nullable
 from forebay_spark.archive.delta.protocol import check_readable
 from forebay_spark.archive.progress import LOG as LOG

@@ -13,7 +13,7 @@ import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
-from forebay.api.table_schema import Column, ColumnType, JsonPath
+from forebay.api.jobs.table_schema import Column, ColumnType, JsonPath
 from forebay_spark.archive.columns import arrow_type
 from forebay_spark.bodies.nodes import Nodes, Problems
 from forebay_spark.bodies.scalars import convert_scalars

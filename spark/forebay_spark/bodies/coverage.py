@@ -4,7 +4,7 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
 from typing import Any
 
-from forebay.api.table_schema import Column, ColumnType, JsonPath
+from forebay.api.jobs.table_schema import Column, ColumnType, JsonPath
 from forebay_spark.bodies.nodes import decode_each, decode_object
 
 

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.api.message_type import MessageType
-from forebay.api.table_schema import Column
+from forebay.api.jobs.message_type import MessageType
+from forebay.api.jobs.table_schema import Column
 from forebay_spark.bodies.converter import Converted, JsonConverter, any_content
 from forebay_spark.bodies.documents import NULL, Expanded, expand, to_json
 from forebay_spark.bodies.nodes import Nodes, Problems, decode_each, decode_object

@@ -11,8 +11,8 @@ from typing import Any
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.api.message_type import MessageType
-from forebay.api.table_schema import (
+from forebay.api.jobs.message_type import MessageType
+from forebay.api.jobs.table_schema import (
     EPOCH_UNITS,
     MAX_SCHEMA_LENGTH,
     MESSAGE_COLUMNS,

@@ -27,8 +27,8 @@ from google.protobuf.message import DecodeError
 from google.protobuf.message_factory import GetMessageClass
 from numpy.typing import NDArray
 
-from forebay.api.message_type import MessageType, is_repeated
-from forebay.api.table_schema import Column
+from forebay.api.jobs.message_type import MessageType, is_repeated
+from forebay.api.jobs.table_schema import Column
 from forebay_spark.bodies.documents import expand
 from forebay_spark.bodies.nodes import Problems
 

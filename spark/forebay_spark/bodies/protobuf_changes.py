@@ -24,8 +24,8 @@ from typing import NamedTuple
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 
-from forebay.api.message_type import MessageType, is_repeated
-from forebay.api.table_schema import (
+from forebay.api.jobs.message_type import MessageType, is_repeated
+from forebay.api.jobs.table_schema import (
     MAX_MESSAGE_DEPTH,
     MAX_SCHEMA_LENGTH,
     MESSAGE_COLUMNS,

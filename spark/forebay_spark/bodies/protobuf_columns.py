@@ -5,8 +5,15 @@ from itertools import islice
 
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 
-from forebay.api.message_type import MessageType, is_repeated
-from forebay.api.table_schema import MAX_MESSAGE_DEPTH, MESSAGE_COLUMNS, MIN_MESSAGE_DEPTH, Column, ColumnType, JsonPath
+from forebay.api.jobs.message_type import MessageType, is_repeated
+from forebay.api.jobs.table_schema import (
+    MAX_MESSAGE_DEPTH,
+    MESSAGE_COLUMNS,
+    MIN_MESSAGE_DEPTH,
+    Column,
+    ColumnType,
+    JsonPath,
+)
 from forebay_spark.bodies.proposal import MAX_COLUMNS, name_columns, within_limits
 from forebay_spark.bodies.protobuf import BASE64, DURATION, FREE_FORM, TIMESTAMP, UTF8, choices, map_value, wrapped
 

@@ -19,8 +19,8 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from google.protobuf.descriptor import Descriptor, FieldDescriptor, OneofDescriptor
 from numpy.typing import NDArray
 
-from forebay.api.message_type import is_repeated
-from forebay.api.table_schema import Column, ColumnType, JsonPath
+from forebay.api.jobs.message_type import is_repeated
+from forebay.api.jobs.table_schema import Column, ColumnType, JsonPath
 from forebay_spark.archive.columns import arrow_type
 from forebay_spark.bodies.converter import Converted, JsonConverter, collection_of, struct_of
 from forebay_spark.bodies.nodes import Nodes

@@ -13,7 +13,7 @@ from typing import Any
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
-from forebay.api.table_schema import ColumnType
+from forebay.api.jobs.table_schema import ColumnType
 from forebay_spark.archive.columns import arrow_type
 from forebay_spark.bodies.documents import NULL
 from forebay_spark.bodies.values import INTEGER_BITS, MisfitError, convert_value

@@ -8,7 +8,7 @@ from decimal import Context, Decimal, Inexact, InvalidOperation
 import msgspec
 import numpy as np
 
-from forebay.api.table_schema import EPOCH_UNITS, TIME_TYPES, ColumnType
+from forebay.api.jobs.table_schema import EPOCH_UNITS, TIME_TYPES, ColumnType
 
 INTEGER_BITS = {"TINYINT": 8, "SMALLINT": 16, "INT": 32, "BIGINT": 64}
 

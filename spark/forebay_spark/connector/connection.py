@@ -20,9 +20,9 @@ from forebay.client.channels import parse_target
 from forebay.client.retrying import is_temporary
 from forebay.client.store.client import Store
 from forebay.client.urls import is_url
+from forebay.common.errors import PermissionDeniedError, ServiceError, UnavailableError
+from forebay.common.private_sockets import private_address
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import PermissionDeniedError, ServiceError, UnavailableError
-from forebay.util.private_sockets import private_address
 
 T = TypeVar("T")
 Call = Callable[[Store], Awaitable[T]]

@@ -17,9 +17,9 @@ from dataclasses import replace
 from functools import partial
 
 from forebay.client.store.client import Store
+from forebay.common.errors import FailedPreconditionError
+from forebay.common.plurals import Count
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
-from forebay.util.plurals import Count
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.missing import LOSS_CAUSES, Missing, missing_between, missing_in_page, report_loss
 from forebay_spark.connector.queue_lane import first_time

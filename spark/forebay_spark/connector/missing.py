@@ -9,8 +9,8 @@ from collections.abc import Iterable, Sequence
 from operator import attrgetter
 from typing import NamedTuple
 
+from forebay.common.plurals import Count
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.plurals import Count
 from forebay_spark.connector.errors import DataLossError
 from forebay_spark.connector.ranges import QueueRanges, count_outside, overlap
 

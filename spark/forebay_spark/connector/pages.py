@@ -14,8 +14,8 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from numpy.typing import NDArray
 
+from forebay.common.grpc.proto_wire import LENGTH_DELIMITED, VARINT
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc.proto_wire import LENGTH_DELIMITED, VARINT
 from forebay_spark.connector.dead_letters import ARROW_DEAD_LETTER, decode_deaths
 from forebay_spark.connector.mqtt_origins import ARROW_MQTT_ORIGIN, decode_origins
 from forebay_spark.connector.schema import DEAD_LETTER, MQTT_ORIGIN, PROPERTIES, PROPERTIES_TYPE

@@ -15,8 +15,8 @@ import numpy as np
 
 from forebay.client.settings import PublishSettings
 from forebay.client.store.client import Store
-from forebay.runtime import Clock, SystemClock
-from forebay.runtime.errors import PermissionDeniedError, UnavailableError
+from forebay.common.clock import Clock, SystemClock
+from forebay.common.errors import PermissionDeniedError, UnavailableError
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.spool import MessageSpool
 

@@ -11,9 +11,9 @@ from pyspark.sql.types import DataType, StructType
 
 from forebay.client.store.messages import TOPIC_EXCHANGE
 from forebay.client.store.target import Route
+from forebay.common.grpc import proto_wire
+from forebay.common.qualified_names import DEFAULT_HOST, qualify
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc import proto_wire
-from forebay.util.qualified_names import DEFAULT_HOST, qualify
 from forebay_spark.connector.errors import RowError
 from forebay_spark.connector.mqtt_origins import encode_origins
 from forebay_spark.connector.schema import DEAD_LETTER, MQTT_ORIGIN, MQTT_ORIGIN_TYPE, PROPERTIES, PROPERTIES_TYPE

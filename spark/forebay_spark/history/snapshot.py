@@ -9,7 +9,7 @@ from typing import NamedTuple, Self
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
-from forebay.runtime.object_storage.clouds import local_options
+from forebay.common.object_storage.clouds import local_options
 from forebay_spark.archive.delta.records import Record, read_record, record_number
 from forebay_spark.archive.frontiers import Frontier, read_frontiers
 from forebay_spark.archive.progress import WORK, QueueLayout

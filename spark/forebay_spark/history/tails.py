@@ -4,8 +4,8 @@ import logging
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
+from forebay.common.errors import FailedPreconditionError, NotFoundError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, NotFoundError
 from forebay_spark.archive.columns import LEVEL_BITS
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint

@@ -13,8 +13,8 @@ from contextlib import nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from forebay.api.table_schema import check_event_time
-from forebay.util.plurals import Count
+from forebay.api.jobs.table_schema import check_event_time
+from forebay.common.plurals import Count
 from forebay_spark.archive.destination import Archive, Destination
 from forebay_spark.archive.frontiers import FrontierWriter
 from forebay_spark.archive.job.archiver import ArchiveRun

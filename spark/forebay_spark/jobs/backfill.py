@@ -13,7 +13,7 @@ from datetime import date
 from functools import partial
 from typing import TYPE_CHECKING, cast
 
-from forebay.api.table_schema import Column, names_in
+from forebay.api.jobs.table_schema import Column, names_in
 from forebay_spark.archive.delta.archive import has_commits
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.delta.properties import is_append_only

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.api.table_schema import Column, format_schema
+from forebay.api.jobs.table_schema import Column, format_schema
 from forebay.client.store.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.columns import full_schema, optional_fields, typed_schema, utc_dates, with_columns

@@ -18,8 +18,8 @@ from pyspark.errors import AnalysisException
 from pyspark.sql import DataFrame, SparkSession
 
 from forebay.client.store.target import PublishTarget
-from forebay.runtime import ForebayError
-from forebay.util.qualified_names import SEPARATOR, qualify, split
+from forebay.common.errors import ForebayError
+from forebay.common.qualified_names import SEPARATOR, qualify, split
 from forebay_spark.archive.files import FOOTER_READERS, has_all_bodies
 from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.reading import Selection, TimeRange, select_files

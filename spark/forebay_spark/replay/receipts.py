@@ -9,8 +9,8 @@ import logging
 from datetime import UTC, datetime
 from hashlib import sha256
 
-from forebay.api.replay_job import ONCE_PREFIX
-from forebay.runtime import ForebayError
+from forebay.api.jobs.replay_job import ONCE_PREFIX
+from forebay.common.errors import ForebayError
 from forebay_spark.archive.protected_files import copy_of, write_copy
 from forebay_spark.archive.replay_key import REPLAYS
 from forebay_spark.runtime.locations import Location

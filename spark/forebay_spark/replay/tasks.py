@@ -11,8 +11,8 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 from forebay.client.store.target import PublishTarget
-from forebay.runtime import ForebayError
-from forebay.util.qualified_names import split
+from forebay.common.errors import ForebayError
+from forebay.common.qualified_names import split
 from forebay_spark.archive.reading import ArchiveFile, TimeRange
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.publishing import BatchPublisher, RateLimit

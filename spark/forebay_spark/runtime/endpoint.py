@@ -7,10 +7,10 @@ import grpc
 
 from forebay.client.channels import parse_target
 from forebay.client.urls import is_tls_url
-from forebay.runtime import ChannelSettings
-from forebay.runtime.network.proxy import grpc_proxy_options
-from forebay.runtime.security.certificates import load
-from forebay.runtime.security.tls import channel_credentials, machine_credentials
+from forebay.common.grpc.channel import ChannelSettings
+from forebay.common.network.proxy import grpc_proxy_options
+from forebay.common.security.certificates import load
+from forebay.common.security.tls import channel_credentials, machine_credentials
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from importlib.util import find_spec
 from pathlib import Path
 
-from forebay.util.extras import install_hint
+from forebay.common.extras import install_hint
 from forebay_spark.errors import JavaMissingError
 
 

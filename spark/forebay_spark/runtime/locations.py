@@ -5,7 +5,7 @@ import re
 from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
-from forebay.util.bucket_uris import FORMS, is_azure_or_google
+from forebay.common.bucket_uris import FORMS, is_azure_or_google
 from forebay_spark.errors import SHARING_REMEDY, OptionError
 
 _URI = re.compile(r"(?P<scheme>[A-Za-z][A-Za-z0-9+.-]*):(?=/|$)(//(?P<authority>[^/]*))?(?P<path>.*)", re.DOTALL)

@@ -6,8 +6,8 @@ task. They must not be set as Spark properties, which appear on command lines an
 
 from collections.abc import Mapping
 
-from forebay.runtime.object_storage import roles
-from forebay.runtime.object_storage.access import DEFAULT_REGION, S3Access, unset_keys
+from forebay.common.object_storage import roles
+from forebay.common.object_storage.access import DEFAULT_REGION, S3Access, unset_keys
 from forebay_spark.errors import OptionError
 
 PROVIDER = "fs.s3a.aws.credentials.provider"

@@ -14,8 +14,8 @@ from importlib.resources import as_file, files
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from forebay.runtime.network.proxy import no_proxy_variables
-from forebay.runtime.object_storage.access import endpoint_from_environment
+from forebay.common.network.proxy import no_proxy_variables
+from forebay.common.object_storage.access import endpoint_from_environment
 from forebay_spark.errors import OptionError, SparkFailedError
 from forebay_spark.runtime.connect import is_client_only
 from forebay_spark.runtime.java import java_home

@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote, urlsplit
 
-from forebay.runtime.network.proxy import arrow_proxy_options, object_store_proxy_options
-from forebay.runtime.object_storage.access import KEYS, S3Access
-from forebay.runtime.object_storage.client import RETRY_DELAYS, TIMEOUT, checksum_options
-from forebay.runtime.object_storage.clouds import CloudAccess
-from forebay.util.bucket_uris import FORMS
+from forebay.common.bucket_uris import FORMS
+from forebay.common.network.proxy import arrow_proxy_options, object_store_proxy_options
+from forebay.common.object_storage.access import KEYS, S3Access
+from forebay.common.object_storage.client import RETRY_DELAYS, TIMEOUT, checksum_options
+from forebay.common.object_storage.clouds import CloudAccess
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.connect import has_jvm
 from forebay_spark.runtime.locations import Location

@@ -15,8 +15,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING
 
-from forebay.runtime.object_storage.clouds import CloudAccess
-from forebay.util.bucket_uris import is_azure, is_google
+from forebay.common.bucket_uris import is_azure, is_google
+from forebay.common.object_storage.clouds import CloudAccess
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.connect import has_jvm
 from forebay_spark.runtime.locations import Location

@@ -6,10 +6,10 @@ from typing import Any
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyarrow import fs
 
-from forebay.runtime.object_storage.client import open_bucket
-from forebay.runtime.object_storage.clouds import CloudAccess
-from forebay.runtime.object_storage.errors import converted
-from forebay.runtime.object_storage.transfer import MIN_PART_BYTES, RangeReader, Upload
+from forebay.common.object_storage.client import open_bucket
+from forebay.common.object_storage.clouds import CloudAccess
+from forebay.common.object_storage.errors import converted
+from forebay.common.object_storage.transfer import MIN_PART_BYTES, RangeReader, Upload
 
 
 class CloudFiles:

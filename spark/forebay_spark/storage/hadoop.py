@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyspark.errors import PySparkException
 
-from forebay.runtime.object_storage.errors import DEFAULT_REMEDY, REMEDIES
+from forebay.common.object_storage.errors import DEFAULT_REMEDY, REMEDIES
 from forebay_spark.errors import OptionError, StorageError
 from forebay_spark.runtime.connect import Py4JJavaError, has_jvm
 from forebay_spark.runtime.locations import Location

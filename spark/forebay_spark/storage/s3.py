@@ -12,16 +12,16 @@ from http import HTTPStatus
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Literal, cast
 
-from forebay.runtime.object_storage.access import S3Access
-from forebay.runtime.object_storage.client import (
+from forebay.common.object_storage.access import S3Access
+from forebay.common.object_storage.client import (
     RETRY_DELAYS,
     confirm_empty_listing,
     delete_object,
     open_bucket,
     put_object,
 )
-from forebay.runtime.object_storage.clouds import CloudAccess
-from forebay.runtime.object_storage.errors import BUSY, StorageError, converted
+from forebay.common.object_storage.clouds import CloudAccess
+from forebay.common.object_storage.errors import BUSY, StorageError, converted
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import lease
 from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError

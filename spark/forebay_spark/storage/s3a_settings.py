@@ -4,7 +4,7 @@ import os
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from forebay.runtime.object_storage.access import S3Access
+from forebay.common.object_storage.access import S3Access
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.s3 import PROVIDER, access_from_environment, access_from_settings, check_keys, s3_settings

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from forebay.common.plurals import Count
 from forebay.msgstore.record import FILE_HEAD_SIZE
-from forebay.util.plurals import Count
 
 MAX_LINES = 40
 """Maximum number of files, and of problems, that the output lists."""

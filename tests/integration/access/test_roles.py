@@ -11,10 +11,10 @@ from cryptography.x509 import DNSName, IPAddress
 from forebay.client import Store
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import Dropped, DroppedError, Flag, Process, UndeliveredError
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.network.address import Address
 from forebay.console.server import ConsoleServer
 from forebay.console.source import Endpoint, Ref, Resource
-from forebay.runtime import PermissionDeniedError
-from forebay.runtime.network.address import Address
 from integration.cli.command import forebay
 from integration.console.installation import Installation, queue, resource
 from support.common.certificate_authority import CertificateAuthority

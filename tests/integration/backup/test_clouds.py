@@ -8,8 +8,8 @@ import pytest
 
 from forebay.backup.errors import LocationError
 from forebay.backup.repository import BackupRepository, Reservation
+from forebay.common.object_storage.transfer import MIN_PART_BYTES
 from forebay.runtime.config.document import ConfigDocument, encode
-from forebay.runtime.object_storage.transfer import MIN_PART_BYTES
 from support.backup.archives import of_day, upload
 from support.backup.round_trip import take_all
 from support.common.commands import run_command

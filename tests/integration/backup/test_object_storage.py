@@ -13,9 +13,9 @@ from forebay.backup.repository import BackupRepository, Reservation
 from forebay.cli.backup import object_storage
 from forebay.cli.backup.bootstrap import restore_stored
 from forebay.cli.options import Output
+from forebay.common.object_storage.errors import StorageError
+from forebay.common.object_storage.transfer import MIN_PART_BYTES
 from forebay.runtime.config.document import ConfigDocument, encode
-from forebay.runtime.object_storage.errors import StorageError
-from forebay.runtime.object_storage.transfer import MIN_PART_BYTES
 from support.backup.archives import of_day, upload
 from support.backup.round_trip import take_all
 from support.common.commands import run_command

@@ -7,7 +7,7 @@ import pytest
 from forebay.backup.errors import LocationError
 from forebay.backup.repository import BackupRepository
 from forebay.backup.retention import StoredBackup
-from forebay.runtime.object_storage.errors import StorageError, converted
+from forebay.common.object_storage.errors import StorageError, converted
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import arrow_files, delta_location
 from support.peers.fake_aws import KEYS, LOCATION, FakeCloud

@@ -19,10 +19,10 @@ from forebay.cli.backup.object_storage import upload_backup
 from forebay.cli.backup.save import back_up
 from forebay.cli.errors import CliError
 from forebay.cli.options import Output
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.grpc import heartbeats
 from forebay.msgstore import RealDisk
 from forebay.pb.store.v1.store_pb2 import OUTCOME_CONFIRMED
-from forebay.runtime import PermissionDeniedError
-from forebay.runtime.grpc import heartbeats
 from support.backup import stalled_stream
 from support.backup.stalled_stream import LARGE, read_remaining, start_backup
 from support.common.certificate_authority import CertificateAuthority

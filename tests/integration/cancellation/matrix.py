@@ -12,7 +12,7 @@ from itertools import count
 
 import anyio
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from support.common.eventually import eventually
 
 MODES = ["task-waiting", "task-ready", "anyio-waiting", "anyio-ready"]

@@ -17,7 +17,7 @@ from prometheus_client import CollectorRegistry
 from forebay.api.v1alpha1 import KINDS
 from forebay.client import ConfigClient
 from forebay.client.conduit import ConduitNodeSettings, Node
-from forebay.runtime import Address, parse_address
+from forebay.common.network.address import Address, parse_address
 from forebay.runtime.config.document import ConfigDocument, encode
 from forebay_operator.health import HealthServer
 from forebay_operator.main import DEFAULT_HTTP

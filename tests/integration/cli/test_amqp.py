@@ -8,9 +8,9 @@ import pika
 import pytest
 
 from forebay.client import Store
+from forebay.common.private_sockets import private_address
 from forebay.console.source import Ref
 from forebay.console.urls import item_url
-from forebay.util.private_sockets import private_address
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from integration.cli.command import forebay
 from support.common.console import console_session

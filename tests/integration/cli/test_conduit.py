@@ -9,7 +9,7 @@ import pytest
 
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
-from forebay.runtime import UnavailableError
+from forebay.common.errors import UnavailableError
 from integration.cli.command import CHECKOUT, forebay, started
 from integration.conduit.service.waiting import wait_for_recovery
 from support.common.environment import FOREBAY

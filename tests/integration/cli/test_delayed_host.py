@@ -3,9 +3,9 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError
 from forebay.hosting.service_group import DelayedHost
 from forebay.runtime import ConfigDocument, HostSettings
-from forebay.runtime.errors import FailedPreconditionError
 from integration.runtime.echo import EchoService
 from support.common.eventually import eventually
 from support.common.fake_clock import settle

@@ -9,9 +9,9 @@ import pytest
 from forebay.cli.manifests.apply import ApplyMode, apply_files
 from forebay.cli.options import Output
 from forebay.client import ConfigClient
-from forebay.runtime.errors import UnauthenticatedError
+from forebay.common.errors import UnauthenticatedError
+from forebay.common.private_sockets import private_address
 from forebay.testing import TemporaryServices
-from forebay.util.private_sockets import private_address
 from support.common.local_group import grpc_address, manifest, run_group, write_manifests
 from support.common.ports import free_port
 

@@ -14,6 +14,7 @@ from forebay.cli.kubectl.tree import Branch
 from forebay.cli.status.report import summarize
 from forebay.cli.top.sampler import Sampler
 from forebay.client.router import Flag, FlowSettings, Process, ProcessSettings, QueueLimits
+from forebay.common.grpc.channel import ClientChannel
 from forebay.conduit import configured_peers
 from forebay.console.kinds import KINDS
 from forebay.console.merge import build_snapshot
@@ -23,7 +24,7 @@ from forebay.console.watcher import status_problems
 from forebay.outfeed.peering import peer_degradations
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.router.v1.router_pb2 import SEVERITY_ERROR
-from forebay.runtime import ClientChannel, problem_log
+from forebay.runtime import problem_log
 from forebay_operator.conditions.forwarder import forwarder_status
 from forebay_operator.conditions.peerfeed import peerfeed_status
 from forebay_operator.conditions.routerlink import routerlink_status

@@ -8,7 +8,7 @@ from contextlib import AsyncExitStack
 import pytest
 
 from forebay.client.router import Flag, Process, RouterClient
-from forebay.runtime import UnavailableError
+from forebay.common.errors import UnavailableError
 from integration.cli.command import CHECKOUT, forebay, started
 from support.common.eventually import eventually
 from support.common.ports import free_port

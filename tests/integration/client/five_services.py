@@ -7,7 +7,7 @@ from itertools import count
 from forebay.client import AnnouncerClient, OutfeedClient, ServiceError, Store
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import Process
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from support.announcer.server import AnnouncerServer
 from support.common.eventually import eventually
 from support.conduit.server import ConduitProcess

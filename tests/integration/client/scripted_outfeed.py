@@ -6,12 +6,12 @@ from contextlib import asynccontextmanager
 
 import grpc
 
+from forebay.common.errors import NotFoundError, Resource
+from forebay.common.grpc.status import as_status
 from forebay.pb.config.v1 import config_pb2
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceServicer, add_ConfigServiceServicer_to_server
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceServicer, add_OutfeedServiceServicer_to_server
-from forebay.runtime import NotFoundError, Resource
-from forebay.runtime.grpc.status import as_status
 from support.common.eventually import eventually
 
 

@@ -4,8 +4,10 @@ import asyncio
 
 import grpc
 
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.status import as_status
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.referrals import (
+from forebay.protocols.store.referrals import (
     ABOUT_POD,
     ACCEPTS,
     ADDRESS,
@@ -22,8 +24,6 @@ from forebay.protocols.referrals import (
     WATCHES,
     for_any_caller,
 )
-from forebay.runtime import UnavailableError
-from forebay.runtime.grpc.status import as_status
 from integration.client.scripted_store import ScriptedStore
 
 

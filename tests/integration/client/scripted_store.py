@@ -7,10 +7,10 @@ from contextlib import asynccontextmanager
 
 import grpc
 
+from forebay.common.errors import NotFoundError, Resource
+from forebay.common.grpc.status import as_status
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer, add_StoreServiceServicer_to_server
-from forebay.runtime import NotFoundError, Resource
-from forebay.runtime.grpc.status import as_status
 
 
 class ScriptedStore(StoreServiceServicer):

@@ -22,11 +22,11 @@ from forebay.client.conduitservice import ConduitClient, attachment_stream
 from forebay.client.outfeed import offer_stream
 from forebay.client.router import Process, stream
 from forebay.client.settings import ConsumeSettings, PublishSettings
+from forebay.common.backoff import BackoffSettings
+from forebay.common.grpc import heartbeats
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.router.v1 import router_pb2
 from forebay.pb.store.v1 import store_pb2
-from forebay.runtime import BackoffSettings
-from forebay.runtime.grpc import heartbeats
 from integration.client.scripted_outfeed import ScriptedOutfeed, listening
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually

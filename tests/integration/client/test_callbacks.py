@@ -9,9 +9,9 @@ from forebay.client import Store, make_message
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import Attachment
 from forebay.client.router import DroppedError, OutcomeUnknownError
+from forebay.common.ending import UNFINISHED
 from forebay.pb.conduit.v1 import conduit_pb2
 from forebay.pb.store.v1 import store_pb2
-from forebay.util.ending import UNFINISHED
 from support.common.eventually import eventually
 from support.router.server import RouterServer
 from unit.client.conduitservice.fake_node import FakeNode

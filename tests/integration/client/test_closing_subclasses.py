@@ -8,7 +8,7 @@ from forebay.client import ClosedError, Store, make_message
 from forebay.client.store import client as client_module
 from forebay.client.store import publisher as publisher_module
 from forebay.client.sync import SyncStore
-from forebay.util.ending import hand_over
+from forebay.common.ending import hand_over
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 

@@ -29,9 +29,10 @@ from forebay.client.channels import CurrentStub
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import Process, ProcessSettings, RouterClient
 from forebay.client.sync import SyncOutfeedClient, SyncStore
+from forebay.common.grpc.channel import ChannelSettings, ClientChannel
+from forebay.common.security.certificates import CertificateDirectory
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import CertificateDirectory, ChannelSettings, ClientChannel
 from support.client.fake_store import FakeStore, first_delivery
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually

@@ -6,8 +6,8 @@ import pytest
 
 from forebay.cli.store import consume
 from forebay.client import Consumer, Store
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import UnavailableError
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock

@@ -5,8 +5,9 @@ import asyncio
 import pytest
 
 from forebay.client import ConsumeSettings, ProtocolError, SettledError, Store
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import NotFoundError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import BackoffSettings, NotFoundError, UnavailableError
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 from support.common.ports import free_port

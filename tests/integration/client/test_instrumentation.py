@@ -14,7 +14,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 
 from forebay.client import Store, UnavailableError
 from forebay.client.router import Process, ProcessSettings
-from forebay.runtime import ClientChannel
+from forebay.common.grpc.channel import ClientChannel
 from integration.client.five_services import APPLICATIONS, run_service
 from support.common.fake_clock import run_ready_tasks
 from support.common.forwarder import forwarder

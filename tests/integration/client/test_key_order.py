@@ -9,8 +9,8 @@ import pytest
 from forebay.client import OversizedError, PublishSettings, ServiceError, Store, make_message
 from forebay.client.errors import NotStoredError
 from forebay.client.sync import SyncStore
+from forebay.common.backoff import BackoffSettings
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import BackoffSettings
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.forwarder import forwarder
 from support.store.server import StoreServer

@@ -10,9 +10,9 @@ from cryptography.x509 import DNSName
 
 from forebay.client import Store, UnavailableError
 from forebay.client.sync import SyncStore
+from forebay.common.errors import CertificateError
+from forebay.common.security.tls import listener_context
 from forebay.pb.store.v1 import store_pb2, store_pb2_grpc
-from forebay.runtime import CertificateError
-from forebay.runtime.security.tls import listener_context
 from forebay_spark.runtime.endpoint import ServiceEndpoint
 from integration.client.five_services import APPLICATIONS, run_service
 from support.common.certificate_authority import CertificateAuthority

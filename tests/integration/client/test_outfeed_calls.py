@@ -4,9 +4,11 @@ import pytest
 from cryptography.x509 import DNSName
 
 from forebay.client import ConfigClient, OutfeedClient, PeerState
-from forebay.runtime import AddressError, CertificateDirectory, ConfigDocument, NotFoundError, UnavailableError
+from forebay.common.errors import AddressError, NotFoundError, UnavailableError
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.common.security.tls import server_credentials
+from forebay.runtime import ConfigDocument
 from forebay.runtime.config.document import decode
-from forebay.runtime.security.tls import server_credentials
 from integration.client.scripted_outfeed import ScriptedConfig, ScriptedOutfeed, listening
 from support.common.certificate_authority import CertificateAuthority
 

@@ -5,10 +5,11 @@ import asyncio
 import pytest
 
 from forebay.client import ClosedError, ConsumeSettings, PublishSettings, Store, make_message
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import ServiceError, UnavailableError
+from forebay.common.grpc.status import as_status
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.referrals import ACCEPTS
-from forebay.runtime import BackoffSettings, ServiceError, UnavailableError
-from forebay.runtime.grpc.status import as_status
+from forebay.protocols.store.referrals import ACCEPTS
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 from support.common.forwarder import forwarder

@@ -9,9 +9,10 @@ from forebay.client import ConsumeSettings, PublishSettings, Store, make_message
 from forebay.client.resending import SAFE_CALL_BYTES
 from forebay.client.store import call_guard, primary_discovery, successor_watch
 from forebay.client.store import client as client_module
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.referrals import ABOUT_POD, EPOCH
-from forebay.runtime import BackoffSettings, UnavailableError
+from forebay.protocols.store.referrals import ABOUT_POD, EPOCH
 from integration.client.scripted_pods import ScriptedPod
 from integration.client.scripted_store import serving
 from support.common.eventually import eventually

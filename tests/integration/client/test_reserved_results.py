@@ -6,10 +6,11 @@ import pytest
 
 from forebay.client import ConsumeSettings, Store
 from forebay.client.store import consumer as consumer_module
+from forebay.common.backoff import BackoffSettings
+from forebay.common.ending import UNFINISHED
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.status import as_status
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import BackoffSettings, UnavailableError
-from forebay.runtime.grpc.status import as_status
-from forebay.util.ending import UNFINISHED
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 

@@ -18,12 +18,13 @@ from forebay.client.router import Process, RouterClient
 from forebay.client.settings import OfferSettings, PublishSettings
 from forebay.client.store import long_jobs
 from forebay.client.store.messages import make_message
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import ServiceError
+from forebay.common.grpc import heartbeats
+from forebay.common.grpc.heartbeats import HeartbeatWriter
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.router.v1 import router_pb2
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
-from forebay.runtime import BackoffSettings, ServiceError
-from forebay.runtime.grpc import heartbeats
-from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 from support.client import proxied_services
 from support.client.proxied_services import URI, Services, collect
 from support.common.eventually import eventually

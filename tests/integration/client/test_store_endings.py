@@ -9,8 +9,8 @@ import pytest
 
 from forebay.client import ClosedError, Store, make_message
 from forebay.client.sync import SyncStore
-from forebay.runtime import UnauthenticatedError
-from forebay.util.ending import UNFINISHED
+from forebay.common.ending import UNFINISHED
+from forebay.common.errors import UnauthenticatedError
 from integration.client.scripted_store import ScriptedStore, serving
 from support.client.fake_store import FakeStore
 from support.common.eventually import eventually

@@ -7,7 +7,7 @@ from uuid import uuid4
 
 import pytest
 
-from forebay.util.ending import UNFINISHED
+from forebay.common.ending import UNFINISHED
 from integration.client import unclosed_programs
 from support.common.processes import Forked, Running
 

@@ -8,6 +8,7 @@ from yarl import URL
 from forebay.client import make_message
 from forebay.client.store.client import Store
 from forebay.client.store.publisher import Publisher
+from forebay.common.errors import ForebayError
 from forebay.console.forms import Form
 from forebay.console.kind import Call, Caution
 from forebay.console.kinds import messages
@@ -16,7 +17,6 @@ from forebay.console.session import Session
 from forebay.console.source import Endpoint, Ref
 from forebay.console.widgets import Table
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ForebayError
 from forebay.runtime.monitoring.status_page import Health
 from support.store.server import run_store
 

@@ -12,14 +12,14 @@ from yarl import URL
 
 from forebay.client.config import ConfigClient
 from forebay.client.store.client import Store
+from forebay.common.errors import UnavailableError
+from forebay.common.network.address import Address
 from forebay.console.kinds import KINDS
 from forebay.console.model import Item
 from forebay.console.server import MAX_FORM_BYTES, ConsoleServer
 from forebay.console.source import ConsoleError, Endpoint
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
 from forebay.runtime.monitoring.status_page import Health
-from forebay.runtime.network.address import Address
 from support.common import console_server
 from support.common.console import console_session
 from support.common.ports import free_port

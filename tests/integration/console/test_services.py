@@ -4,10 +4,10 @@ from contextlib import AsyncExitStack, nullcontext
 
 import pytest
 
+from forebay.common.network.address import Address
 from forebay.console import watcher
 from forebay.console.server import ConsoleServer
 from forebay.console.source import Endpoint, Pod, Ref, Resource
-from forebay.runtime.network.address import Address
 from integration.shovel.conftest import DEAD_LETTER, ShovelDeployment, messages, publish, until_depth
 from support.common.console import console_session
 from support.common.harness import NAMESPACE

@@ -12,7 +12,7 @@ from typer.main import get_command
 
 import forebay.client
 from forebay.cli.main import app
-from forebay.util.ending import UNFINISHED
+from forebay.common.ending import UNFINISHED
 from integration.endings import rows
 from integration.endings.program import Ending, Run
 from support.common.eventually import eventually

@@ -4,10 +4,10 @@ import grpc
 import pytest
 from cryptography.x509 import DNSName
 
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.common.security.tls import server_credentials
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from forebay.pb.announcer.v1.announcer_pb2_grpc import AnnouncerServiceServicer, add_AnnouncerServiceServicer_to_server
-from forebay.runtime import CertificateDirectory
-from forebay.runtime.security.tls import server_credentials
 from support.common.ports import free_port
 
 pytestmark = pytest.mark.slow

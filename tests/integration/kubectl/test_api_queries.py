@@ -11,7 +11,7 @@ from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.main import app
 from forebay.cli.kubectl.problems import OPERATOR
 from forebay.cli.kubectl.service_connection import primary_pod
-from forebay.runtime import CertificateDirectory
+from forebay.common.security.certificates import CertificateDirectory
 from integration.kubectl.command import Result
 from integration.kubectl.conftest import condition, operator_labels, pod_spec
 from support.common.eventually import eventually

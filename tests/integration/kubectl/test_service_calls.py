@@ -8,10 +8,11 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import pytest
 from cryptography.x509 import DNSName
 
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.grpc.status import as_status
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.common.security.tls import server_credentials
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime import CertificateDirectory, PermissionDeniedError
-from forebay.runtime.grpc.status import as_status
-from forebay.runtime.security.tls import server_credentials
 from integration.client.scripted_outfeed import ScriptedOutfeed, listening
 from support.common.ports import free_port
 

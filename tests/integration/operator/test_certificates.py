@@ -6,7 +6,9 @@ from datetime import UTC, datetime, timedelta
 import grpc
 import pytest
 
-from forebay.runtime import CertificateDirectory, ChannelSettings, ClientChannel, GrpcSettings, HostSettings
+from forebay.common.grpc.channel import ChannelSettings, ClientChannel
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.runtime import GrpcSettings, HostSettings
 from forebay_operator.certificates import Authority, renewed
 from forebay_operator.pods.pod_clients import write_certificates
 from forebay_operator.principals import OPERATOR, server_name, server_names

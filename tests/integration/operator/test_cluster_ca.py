@@ -13,7 +13,8 @@ from aiohttp.test_utils import TestServer
 from cryptography.x509 import IPAddress
 from kopf._cogs.clients.auth import APIContext
 
-from forebay.runtime import KubeApi, LeaseError
+from forebay.common.errors import LeaseError
+from forebay.runtime import KubeApi
 from forebay_operator.errors import KubeError
 from forebay_operator.kube import KubeClient, connect
 from forebay_operator.login import login

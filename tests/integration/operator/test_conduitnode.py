@@ -7,7 +7,8 @@ import pytest
 import pytest_asyncio
 
 from forebay.client.conduit import ConduitNodeSettings, Node
-from forebay.runtime import CertificateDirectory, ChannelSettings, ClientChannel
+from forebay.common.grpc.channel import ChannelSettings, ClientChannel
+from forebay.common.security.certificates import CertificateDirectory
 from support.common.certificate_authority import mount
 from support.common.eventually import eventually
 from support.conduit.calls import attached

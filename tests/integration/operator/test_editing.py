@@ -4,7 +4,8 @@ import pytest
 import pytest_asyncio
 
 from forebay.client import ConfigClient, PeerState
-from forebay.runtime import ConfigDocument, PermissionDeniedError
+from forebay.common.errors import PermissionDeniedError
+from forebay.runtime import ConfigDocument
 from support.common.eventually import eventually
 from support.kube.operator_namespace import OperatorNamespace, outfeed_with_spill, peerfeed, secret
 from support.kube.service_calls import offer_one

@@ -6,8 +6,8 @@ from contextlib import suppress
 import grpc
 import pytest
 
+from forebay.common.errors import UnavailableError
 from forebay.msgstore import reserve
-from forebay.runtime import UnavailableError
 from integration.outfeed_service.waiting import has_spilled, ids
 from support.common.eventually import eventually
 from support.common.prerequisites import missing

@@ -6,11 +6,11 @@ from dataclasses import replace
 import pytest
 
 from forebay.client.router import Flag, OutcomeUnknownError, Process, ProcessSettings, QueueLimits
+from forebay.common.backoff import BackoffSettings
 from forebay.protocols.router.skal import DROP_DISCONNECTED, DROP_GROUP_FULL, OUTCOME_UNKNOWN
 from forebay.router import held_broadcasts
 from forebay.router.links.settings import LinksSettings
 from forebay.router.settings import OutletLimits
-from forebay.runtime import BackoffSettings
 from forebay.spill import Spill, SpillSettings
 from support.common.eventually import eventually
 from support.peers.valkey import run_valkey

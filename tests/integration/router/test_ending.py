@@ -6,9 +6,9 @@ import grpc
 import pytest
 
 from forebay.client.router import Dropped, OutcomeUnknown, OutcomeUnknownError, Process, ProcessSettings
+from forebay.common.ending import UNFINISHED
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
-from forebay.util.ending import UNFINISHED
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.router.server import RouterServer

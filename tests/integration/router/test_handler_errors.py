@@ -9,7 +9,7 @@ from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.router.send import SendOptions, send_message
 from forebay.client.router import Dropped, DroppedError, Flag, OutcomeUnknownError, Process, ProcessSettings
-from forebay.runtime.errors import ArgumentError
+from forebay.common.errors import ArgumentError
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 

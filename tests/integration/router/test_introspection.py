@@ -7,8 +7,8 @@ import pytest
 
 from forebay.client.channels import service_errors
 from forebay.client.router import Flag, Process, RouterClient, Severity, router_client
+from forebay.common.errors import InvalidArgumentError, NotFoundError, UnavailableError
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.runtime import InvalidArgumentError, NotFoundError, UnavailableError
 from support.common.eventually import eventually
 from support.router.routers import Router, running_router
 from support.router.threads import Inbox

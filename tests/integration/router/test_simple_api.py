@@ -12,10 +12,10 @@ import pytest
 from grpc import StatusCode
 
 from forebay.client.router import DroppedError, OutcomeUnknownError, QueueLimits
+from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.router.gateway import gateway
-from forebay.runtime.grpc.status import from_rpc_error
 from support.common.direct import insecure_channel
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually

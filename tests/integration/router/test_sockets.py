@@ -14,8 +14,8 @@ from forebay.api.access.policy import Policy
 from forebay.api.v1alpha1 import AccessRule
 from forebay.client.channels import open_channel
 from forebay.client.router import Process, ProcessSettings, socket_call, stream
+from forebay.common.network.address import Address
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.runtime import Address
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.link_model import Link

@@ -6,11 +6,12 @@ from unittest.mock import Mock
 
 import pytest
 
+from forebay.common.clock import SystemClock
+from forebay.common.errors import UnavailableError
 from forebay.router.links.datagrams import Datagram, DatagramCodec, Kind
 from forebay.router.links.settings import LinksSettings
 from forebay.router.links.udp import UdpEndpoint
 from forebay.router.settings import RouterSettings
-from forebay.runtime import SystemClock, UnavailableError
 from support.common.eventually import eventually
 from support.router.routers import Router
 

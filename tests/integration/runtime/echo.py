@@ -9,16 +9,9 @@ from aiohttp import web
 from prometheus_client.metrics_core import GaugeMetricFamily
 
 from forebay.api.access.policy import OPEN, Policy
-from forebay.runtime import (
-    ChannelSettings,
-    ClientChannel,
-    FieldViolation,
-    Host,
-    InvalidArgumentError,
-    ResourceResult,
-    Service,
-    UnavailableError,
-)
+from forebay.common.errors import FieldViolation, InvalidArgumentError, UnavailableError
+from forebay.common.grpc.channel import ChannelSettings, ClientChannel
+from forebay.runtime import Host, ResourceResult, Service
 
 NAME = "test.v1.EchoService"
 log = structlog.stdlib.get_logger("echo")

@@ -12,11 +12,12 @@ from cryptography import x509
 from kubernetes.aio.client import ApiClient, Configuration, CoordinationV1Api
 from kubernetes.aio.client.exceptions import ApiException
 
+from forebay.common.clock import SystemClock
+from forebay.common.grpc.channel import ClientChannel
 from forebay.outfeed.sending.dialer import NetworkSettings, dial
 from forebay.protocols.conduit.transport.endpoints import Endpoint, Resolver
 from forebay.router.links.udp import UdpEndpoint
-from forebay.runtime import KubeApi, SystemClock
-from forebay.runtime.grpc.channel import ClientChannel
+from forebay.runtime import KubeApi
 from forebay.runtime.network import happy_eyeballs
 from forebay.runtime.network.happy_eyeballs import connect_tcp, race_addresses
 from forebay.spill.redis import blocking

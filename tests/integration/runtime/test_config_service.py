@@ -4,9 +4,10 @@ import grpc
 import pytest
 from grpc.aio import AioRpcError
 
+from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.config.v1.config_pb2 import ApplyRequest, GetStatusRequest
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
-from forebay.runtime import ConfigDocument, Degradation, from_rpc_error
+from forebay.runtime import ConfigDocument, Degradation
 from forebay.runtime.config.document import encode
 from integration.runtime.echo import connected, hosted
 

@@ -9,7 +9,9 @@ from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from grpc_health.v1.health_pb2_grpc import HealthStub
 from structlog.testing import capture_logs
 
-from forebay.runtime import DrainSettings, DrainTimeoutError, Host, HostSettings, from_rpc_error
+from forebay.common.errors import DrainTimeoutError
+from forebay.common.grpc.status import from_rpc_error
+from forebay.runtime import DrainSettings, Host, HostSettings
 from integration.runtime.echo import NAME, connected
 from support.common.eventually import eventually
 

@@ -3,8 +3,8 @@
 import grpc
 import pytest
 
-from forebay.runtime.grpc.intercepted_channel import with_plain_streams
-from forebay.runtime.network.proxy import GRPC_DIRECT
+from forebay.common.grpc.intercepted_channel import with_plain_streams
+from forebay.common.network.proxy import GRPC_DIRECT
 from integration.runtime.relaying import StreamStreamInterceptor
 
 pytestmark = pytest.mark.quick

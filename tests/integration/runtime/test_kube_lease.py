@@ -4,7 +4,8 @@ from random import Random
 
 import pytest
 
-from forebay.runtime import KubeApi, KubeLease, Lease, LeaseError, SettingsError, in_cluster
+from forebay.common.errors import LeaseError, SettingsError
+from forebay.runtime import KubeApi, KubeLease, Lease, in_cluster
 from forebay.runtime.leases.kube_lease import NOTE
 from support.common.fake_clock import FakeClock
 from support.kube.fake_lease_api import TOKEN, FakeLeaseApi

@@ -7,7 +7,8 @@ import grpc
 import pytest
 from grpc.aio import AioRpcError
 
-from forebay.runtime import UnavailableError, from_rpc_error
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.status import from_rpc_error
 from forebay.runtime.grpc.connections import received_bytes
 from support.common.eventually import eventually
 

@@ -9,8 +9,8 @@ from prometheus_client import CollectorRegistry
 from structlog.testing import capture_logs
 from yarl import URL
 
+from forebay.common.network.address import Address
 from forebay.console.server import ConsoleServer
-from forebay.runtime import Address
 from forebay.runtime.monitoring.server import MonitoringServer
 from forebay.runtime.monitoring.throttled_log import SUMMARY, ThrottledLog
 from forebay_operator.health import HealthServer

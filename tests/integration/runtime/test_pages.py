@@ -7,7 +7,8 @@ import aiohttp
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from forebay.runtime import AddressError, ConfigDocument, Degradation, GrpcSettings, Host, HostSettings
+from forebay.common.errors import AddressError
+from forebay.runtime import ConfigDocument, Degradation, GrpcSettings, Host, HostSettings
 from integration.runtime.echo import EchoService, connected, hosted
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually

@@ -11,7 +11,7 @@ from grpc.aio import AioRpcError
 from grpc_health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 from grpc_health.v1.health_pb2_grpc import HealthStub
 
-from forebay.runtime import from_rpc_error
+from forebay.common.grpc.status import from_rpc_error
 from integration.runtime.echo import Client
 from support.common.environment import TESTS
 from support.common.eventually import eventually

@@ -9,8 +9,8 @@ from grpc_health.v1.health_pb2_grpc import HealthStub
 
 from forebay.backup.repository import BackupRepository
 from forebay.client import Store
+from forebay.common.network.proxy import arrow_proxy_options
 from forebay.runtime import HostSettings
-from forebay.runtime.network.proxy import arrow_proxy_options
 from forebay_spark.runtime.endpoint import ServiceEndpoint
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import arrow_files, delta_location

@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 import grpc
 import pytest
 
-from forebay.runtime import ClientChannel
-from forebay.runtime.grpc.reads import read_message
-from forebay.runtime.network.proxy import GRPC_DIRECT
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.reads import read_message
+from forebay.common.network.proxy import GRPC_DIRECT
 from integration.runtime.relaying import StreamStreamInterceptor, UnaryStreamInterceptor
 from support.common.eventually import eventually
 from support.common.fake_clock import settle

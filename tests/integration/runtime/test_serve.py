@@ -6,7 +6,8 @@ import signal
 
 import pytest
 
-from forebay.runtime import AddressError, GrpcSettings, Host, HostSettings, TaskCrashedError, serve
+from forebay.common.errors import AddressError, TaskCrashedError
+from forebay.runtime import GrpcSettings, Host, HostSettings, serve
 from integration.runtime.echo import EchoService, connected
 from support.common.eventually import eventually
 

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from forebay.common.grpc.limits import keepalive_options
 from forebay.pb.conduit.v1 import conduit_pb2
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.pb.outfeed.v1 import outfeed_pb2
@@ -11,7 +12,6 @@ from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from forebay.pb.store.v1 import store_pb2
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.grpc import server
-from forebay.runtime.grpc.limits import keepalive_options
 from support.common.direct import insecure_channel
 from support.common.idle_streams import URI, LocalOutfeed, LocalStore, flush, let_time_pass, opened, running
 from support.conduit.server import ConduitServer

@@ -12,15 +12,10 @@ from grpc_health.v1.health_pb2 import HealthCheckRequest
 from grpc_health.v1.health_pb2_grpc import HealthStub
 
 from forebay.api.v1alpha1 import AccessRule
-from forebay.runtime import (
-    CertificateDirectory,
-    ConfigDocument,
-    GrpcSettings,
-    HostSettings,
-    UnavailableError,
-    from_rpc_error,
-    host,
-)
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.status import from_rpc_error
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.runtime import ConfigDocument, GrpcSettings, HostSettings, host
 from forebay.runtime.grpc import open_calls, stream_monitor
 from forebay.runtime.grpc.connections import close_connections
 from forebay.runtime.grpc.interceptor import to_service_error

@@ -6,18 +6,12 @@ from cryptography import x509
 from grpc.aio import AioRpcError
 
 from forebay.api.v1alpha1 import AccessRule
+from forebay.common.errors import InsecureBindError, PermissionDeniedError, UnauthenticatedError
+from forebay.common.grpc.status import from_rpc_error
+from forebay.common.security.certificates import CertificateDirectory
 from forebay.pb.config.v1.config_pb2 import ApplyRequest, GetStatusRequest
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
-from forebay.runtime import (
-    CertificateDirectory,
-    ConfigDocument,
-    GrpcSettings,
-    HostSettings,
-    InsecureBindError,
-    PermissionDeniedError,
-    UnauthenticatedError,
-    from_rpc_error,
-)
+from forebay.runtime import ConfigDocument, GrpcSettings, HostSettings
 from forebay.runtime.config.document import encode
 from integration.runtime.echo import connected, hosted
 from support.common.certificate_authority import CertificateAuthority

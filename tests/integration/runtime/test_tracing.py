@@ -8,7 +8,9 @@ from grpc_health.v1.health_pb2 import HealthCheckRequest
 from grpc_health.v1.health_pb2_grpc import HealthStub
 from opentelemetry.instrumentation.grpc import aio_client_interceptors
 
-from forebay.runtime import ClientChannel, HostSettings, TracingUnavailableError
+from forebay.common.errors import TracingUnavailableError
+from forebay.common.grpc.channel import ClientChannel
+from forebay.runtime import HostSettings
 from forebay.runtime.monitoring.tracing import make_tracing
 from integration.runtime.echo import NAME, connected, hosted
 from support.peers.otlp_collector import collector

@@ -13,9 +13,9 @@ from cryptography import x509
 from forebay.cli.options import Output
 from forebay.cli.shovel.views import show_status
 from forebay.client import Message, Store, make_message
+from forebay.common.errors import InvalidArgumentError
 from forebay.pb.shovel.v1 import shovel_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import MqttOrigin, Origin
-from forebay.runtime import InvalidArgumentError
 from forebay.shovel import reporting
 from forebay.shovel.store_source import PREFETCH, QueueReader
 from integration.shovel.conftest import (

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.client import Store
 from forebay.client.conduitservice import ConduitClient
-from forebay.runtime.errors import ServiceError
+from forebay.common.errors import ServiceError
 from support.common.commands import start_command
 from support.common.eventually import eventually
 from support.conduit.telemetry import run_fleet, write_with_free_ports

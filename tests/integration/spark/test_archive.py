@@ -8,7 +8,7 @@ from unittest.mock import patch
 import pyarrow.dataset as ds
 import pytest
 
-from forebay.runtime import NotFoundError
+from forebay.common.errors import NotFoundError
 from forebay_spark.archive import read_archive
 from forebay_spark.archive.reading import TimeRange, select_files
 from forebay_spark.errors import OptionError, StorageError

@@ -10,7 +10,7 @@ from http import HTTPStatus
 import pytest
 
 from forebay.client import make_message
-from forebay.runtime import ServiceError
+from forebay.common.errors import ServiceError
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination

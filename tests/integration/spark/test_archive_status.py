@@ -9,7 +9,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
-from forebay.runtime.network.address import Address
+from forebay.common.network.address import Address
 from forebay_operator.pods.driver_client import MAX_RESPONSE_BYTES, DriverError, fetch_progress
 from forebay_spark.archive.job.reporting import destination, status_reporter
 from forebay_spark.archive.job.status import ArchiveStatus, QueueStatus

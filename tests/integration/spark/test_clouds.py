@@ -163,7 +163,7 @@ def test_busy_server_is_named_and_awaited(cloud, root, intercept, monkeypatch, s
     def refuse_at_first(request):
         return refusals.pop() if refusals else forward(cloud.address, request)
 
-    monkeypatch.setattr("forebay.runtime.object_storage.client.RETRY_DELAYS", (0.001, 0.002))
+    monkeypatch.setattr("forebay.common.object_storage.client.RETRY_DELAYS", (0.001, 0.002))
     refusals = [Response(status, {})] * 20
     intercept(refuse_at_first)
     with pytest.raises(StorageError, match=rf"is overloaded or unavailable, so try again later \(HTTP {status}\)"):
@@ -440,7 +440,7 @@ def test_deletion_that_is_throttled_inside_its_batch_is_retried(cloud, root, int
     item = b"Content-Type: application/http\r\nContent-ID: 0\r\n\r\nHTTP/1.1 503 Server Busy\r\nContent-Length: 0\r\n"
     busy = Response(202, {"content-type": "multipart/mixed; boundary=part"}, b"--part\r\n%b\r\n--part--\r\n" % item)
     refusals = [busy] * 5
-    monkeypatch.setattr("forebay.runtime.object_storage.client.RETRY_DELAYS", (0.001, 0.002))
+    monkeypatch.setattr("forebay.common.object_storage.client.RETRY_DELAYS", (0.001, 0.002))
     intercept(throttle_at_first)
     storage = open_storage(None, root)
     storage.write(root / "file", b"")

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 from pyspark.errors import PySparkException
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive import delete_rows, read_archive
 from forebay_spark.archive.destination import Destination
 from forebay_spark.errors import ConditionError, OptionError

@@ -5,9 +5,9 @@ from unittest.mock import patch
 import pytest
 from pyarrow.parquet import read_table
 
+from forebay.common.clock import SystemClock
 from forebay.msgstore.disk import RealDisk
 from forebay.outfeed.log.outcome_files import OutcomeFiles, OutcomeLogSettings
-from forebay.runtime.clock import SystemClock
 from forebay_spark.errors import BusyError, OptionError, UnsharedPathError
 from forebay_spark.outcomes.logs import MountedLog
 from forebay_spark.outcomes.parquet_store import OutcomeStore

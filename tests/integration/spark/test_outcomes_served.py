@@ -7,10 +7,10 @@ import pytest
 from cryptography import x509
 from pyarrow.parquet import read_table
 
+from forebay.common.object_storage.access import S3Access
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.common.security.tls import server_credentials
 from forebay.outfeed.log.outcome_servicer import OutcomeLogServicer
-from forebay.runtime.object_storage.access import S3Access
-from forebay.runtime.security.certificates import CertificateDirectory
-from forebay.runtime.security.tls import server_credentials
 from forebay_spark.errors import JobError, StorageError
 from forebay_spark.outcomes.logs import ServedLog
 from forebay_spark.outcomes.parquet_store import OutcomeStore, StagedMerge

@@ -13,7 +13,7 @@ import pyarrow as pa
 import pytest
 from deltalake import write_deltalake
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.delta import log as delta_log
 from forebay_spark.archive.delta.log import DeltaLog

@@ -10,7 +10,7 @@ import pyarrow.parquet as pq
 import pytest
 from deltalake import Field, write_deltalake
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from forebay_spark.archive import delete_rows, read_archive
 from forebay_spark.archive.columns import TABLE_SCHEMA
 from forebay_spark.archive.delta.actions import add_action, logged_path

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from forebay.runtime.errors import FieldError
+from forebay.common.errors import FieldError
 from forebay.spill import Kind, SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import parse_url
 from forebay.spill.redis.sentinels import Sentinels

@@ -8,7 +8,7 @@ import pika
 import pytest
 
 from forebay.cli.store.views import progress_row, queue_row
-from forebay.runtime import NotFoundError
+from forebay.common.errors import NotFoundError
 from support.common.eventually import eventually
 from support.store.server import run_store
 

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
+from forebay.common.sizes import MEBIBYTE
 from forebay.msgstore.disk import RealDisk
 from forebay.store.tenancy import shortage
 from forebay.store.tenancy.disk_shares import DiskShares
-from forebay.util.sizes import MEBIBYTE
 from support.common.eventually import eventually
 from support.common.harness import InProcessHarness
 from support.store.server import StoreServer

@@ -6,11 +6,11 @@ import pytest
 from grpc.aio import AioRpcError
 
 from forebay.client import Store
+from forebay.common.errors import PermissionDeniedError, UnauthenticatedError
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.security.certificates import AuthorityDirectory
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime.errors import PermissionDeniedError, UnauthenticatedError
-from forebay.runtime.grpc.channel import ClientChannel
-from forebay.runtime.security.certificates import AuthorityDirectory
 from integration.store_access.clients import connections, secure
 
 EVERYTHING = dict.fromkeys(("configure", "write", "read"), ".*")

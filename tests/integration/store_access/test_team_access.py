@@ -4,7 +4,7 @@ import pytest
 
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.client import Store
-from forebay.runtime.errors import ForebayError, PermissionDeniedError
+from forebay.common.errors import ForebayError, PermissionDeniedError
 from forebay_operator.teams.confinement import confined
 from integration.store_access.clients import secure
 from support.kube.operator_harness import resource

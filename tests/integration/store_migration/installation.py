@@ -44,7 +44,7 @@ Store.bind = amqp.Channel.queue_bind = lambda *_, **__: os.kill(os.getpid(), sig
 """
 LOSE_CONFIRMS = """
 from forebay.migration.rabbitmq.publishing import TargetConnection
-from forebay.util.command_errors import UnreachableError
+from forebay.common.command_errors import UnreachableError
 original, calls = TargetConnection.publish, []
 def publish(self, messages):
     calls.append(original(self, messages))

@@ -7,9 +7,9 @@ import pytest
 from grpc.aio import AioRpcError
 
 from forebay.client import LifecycleClient
+from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import from_rpc_error
 from forebay.runtime.grpc.handlers import LOCAL
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually

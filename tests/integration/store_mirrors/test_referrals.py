@@ -8,10 +8,10 @@ from cryptography.x509 import DNSName, IPAddress
 
 from forebay.client import Store, make_message
 from forebay.client.store import primary_discovery
+from forebay.common.clock import SystemClock
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.referrals import WATCH
-from forebay.runtime.clock import SystemClock
-from forebay.runtime.errors import UnavailableError
+from forebay.protocols.store.referrals import WATCH
 from forebay.shovel.store_source import QueueReader, StreamingStore
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually

@@ -4,8 +4,8 @@ import pika
 import pytest
 
 from forebay.client import NotStoredError, Store
+from forebay.common.errors import InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import InvalidArgumentError
 from integration.store_access.clients import secure
 from integration.store_mqtt.calls import configure, crash
 from support.common.certificate_authority import CertificateAuthority

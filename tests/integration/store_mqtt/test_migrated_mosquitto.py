@@ -9,8 +9,8 @@ import pytest
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.migrate.mosquitto import Job, migrate_mosquitto
 from forebay.cli.options import Output
+from forebay.common.errors import InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError
 from integration.store_mqtt.clients import PUBCOMP, PUBREC, PUBREL, Raw
 from support.peers.mosquitto import run_mosquitto
 from support.peers.mosquitto_state import connect, write_database

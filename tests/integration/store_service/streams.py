@@ -5,9 +5,10 @@ from contextlib import asynccontextmanager
 
 import grpc
 
+from forebay.common.errors import ServiceError
+from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import ServiceError, from_rpc_error
 from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
 from support.common.direct import insecure_channel
 

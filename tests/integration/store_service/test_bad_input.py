@@ -7,9 +7,9 @@ import pytest
 from grpc.aio import AioRpcError
 
 from forebay.client import make_message
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import PublishOctets
-from forebay.runtime import FailedPreconditionError, InvalidArgumentError, NotFoundError, ServiceError
 from integration.store_service.streams import (
     batch,
     confirms_of,

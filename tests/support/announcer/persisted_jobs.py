@@ -11,7 +11,7 @@ from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.persistence.job_store import JobStore
-from forebay.runtime import Clock
+from forebay.common.clock import Clock
 from forebay.spill import Spill, SpillSettings
 from support.announcer.dispatcher_harness import announce, spec
 from support.common.fake_clock import FakeClock

@@ -5,10 +5,10 @@ from contextlib import asynccontextmanager
 
 import grpc
 
+from forebay.common.grpc.status import as_status
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.common.security.tls import server_credentials
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import CertificateDirectory
-from forebay.runtime.grpc.status import as_status
-from forebay.runtime.security.tls import server_credentials
 
 
 class FakeStore:

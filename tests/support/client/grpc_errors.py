@@ -2,7 +2,7 @@
 
 from grpc.aio import AioRpcError, Metadata
 
-from forebay.runtime.grpc.status import as_status
+from forebay.common.grpc.status import as_status
 
 
 def failed(code, error=None):

@@ -3,7 +3,7 @@
 import asyncio
 
 from forebay.client import ConsumeSettings
-from forebay.runtime import BackoffSettings
+from forebay.common.backoff import BackoffSettings
 from support.common.eventually import eventually
 
 SETTINGS = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05))

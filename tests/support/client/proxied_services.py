@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from forebay.runtime.grpc import heartbeats
+from forebay.common.grpc import heartbeats
 from support.conduit.server import ConduitProcess
 from support.outfeed.server import OutfeedServer
 from support.peers.reverse_proxies import SHORT_HEARTBEAT_SECONDS, run_proxy, with_short_heartbeats

@@ -2,8 +2,8 @@
 
 import asyncio
 
+from forebay.common.grpc.cancellation import failed
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.grpc.cancellation import failed
 
 SHUTDOWN_ERROR = failed("the service is shutting down: attach again")
 

@@ -5,9 +5,9 @@ from contextlib import nullcontext
 import pytest
 from yarl import URL
 
+from forebay.common.network.address import Address
 from forebay.console.server import ConsoleServer
 from forebay.console.source import Ref, Resource
-from forebay.runtime.network.address import Address
 
 
 class FakeSource:

@@ -8,7 +8,7 @@ from support.common.thread_work import THREAD_WORK
 
 
 class FakeClock:
-    """A `forebay.runtime.Clock` whose sleepers wake when `advance` or `run` reaches their deadline."""
+    """A `Clock` whose sleepers wake when `advance` or `run` reaches their deadline."""
 
     def __init__(self, monotonic: float = 1000.0, wall: float = 1_700_000_000.0) -> None:
         self.now = monotonic

@@ -24,13 +24,13 @@ from prometheus_client.parser import text_string_to_metric_families
 from prometheus_client.samples import Sample
 
 from forebay.client import ConfigClient, LifecycleClient
+from forebay.common.security.certificates import load
+from forebay.common.security.tls import channel_credentials
 from forebay.pb.config.v1 import config_pb2
 from forebay.runtime import DrainSettings, GrpcSettings, Host, HostSettings, Service, configure_logs, run
 from forebay.runtime.config.document import ConfigDocument, decode, encode
 from forebay.runtime.grpc.server import MESSAGE_LIMIT
-from forebay.runtime.security.certificates import load
 from forebay.runtime.security.secret import Secret
-from forebay.runtime.security.tls import channel_credentials
 from support.common.direct import insecure_channel, secure_channel
 from support.common.environment import FOREBAY
 from support.common.eventually import eventually

@@ -2,7 +2,7 @@
 
 import yaml
 
-from forebay.api.document import Loader
+from forebay.api.files.document import Loader
 
 
 def load_yaml(text):

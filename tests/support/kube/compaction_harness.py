@@ -1,6 +1,6 @@
 """The operator's in-memory harness with a Compaction and a fake Spark operator."""
 
-from forebay.util.spill_usage import SpillUsage
+from forebay.api.spill_usage import SpillUsage
 from forebay_operator.kube.kinds import COMPACTION, SPARK_APPLICATION
 from forebay_operator.pods import PodView
 from forebay_operator.queue import Depth

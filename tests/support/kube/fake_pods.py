@@ -2,7 +2,8 @@
 
 from dataclasses import dataclass, field
 
-from forebay.runtime import ConfigDocument, FieldViolation, ResourceResult
+from forebay.common.errors import FieldViolation
+from forebay.runtime import ConfigDocument, ResourceResult
 from forebay.runtime.config.parts import ReceivedParts
 from forebay_operator.pods import PodView
 

@@ -17,8 +17,8 @@ from grpc.aio import Channel
 
 from forebay.client import AnnouncerClient, ConfigClient, OutfeedClient
 from forebay.client.router import RouterClient
-from forebay.runtime import CertificateDirectory, ChannelSettings, ClientChannel
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY
+from forebay.common.grpc.channel import ChannelSettings, ClientChannel
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory
 from forebay_operator.certificates import Authority
 from forebay_operator.principals import OPERATOR
 from support.common.certificate_authority import mount

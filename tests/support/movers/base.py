@@ -4,7 +4,7 @@ import asyncio
 from pathlib import Path
 from typing import ClassVar
 
-from forebay.util.qualified_names import qualify
+from forebay.common.qualified_names import qualify
 from support.common.eventually import eventually
 from support.movers.store import InterruptibleStore
 

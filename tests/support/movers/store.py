@@ -8,9 +8,9 @@ from functools import partial
 from pathlib import Path
 
 from forebay.client import make_message
+from forebay.common.qualified_names import qualify, split
 from forebay.msgstore import disk, reserve
 from forebay.store.amqp.handshake import SERVER_PROPERTIES, start_frame
-from forebay.util.qualified_names import qualify, split
 from support.store.server import IDENTITY, StoreServer
 
 

@@ -4,8 +4,8 @@ import asyncio
 from types import SimpleNamespace
 
 from forebay.cli.channel.lines import ArticleRef
+from forebay.common.errors import ServiceError
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime import ServiceError
 from support.common.fake_clock import settle
 
 FOREVER = 3600.0

@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 from cryptography import x509
 
+from forebay.common.grpc import heartbeats
 from forebay.runtime import Service
-from forebay.runtime.grpc import heartbeats
 from support.common.certificate_authority import CertificateAuthority
 from support.common.environment import CACHE
 from support.common.eventually import eventually

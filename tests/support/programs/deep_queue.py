@@ -8,8 +8,8 @@ import asyncio
 import sys
 from pathlib import Path
 
+from forebay.common.clock import SystemClock
 from forebay.msgstore import DiskIndex, MessageStore, Put, QueueIndex, RealDisk, StoreSettings
-from forebay.runtime.clock import SystemClock
 from forebay.store.backing.run import Arrival, spans_of
 from forebay.store.backing.variable_queue import VariableQueue
 from support.store.backing_queues import contents, settle

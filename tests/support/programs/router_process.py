@@ -14,9 +14,10 @@ os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "false"
 
 import uvloop
 
+from forebay.common.backoff import BackoffSettings
 from forebay.router.links.settings import LinksSettings
 from forebay.router.settings import OutletLimits, RouterSettings
-from forebay.runtime import BackoffSettings, configure_logs
+from forebay.runtime import configure_logs
 from forebay.spill import Spill, SpillSettings
 from support.common.environment import TESTS
 from support.router.routers import Router

@@ -3,10 +3,10 @@
 from contextlib import AsyncExitStack, asynccontextmanager
 from random import Random
 
+from forebay.common.backoff import BackoffSettings
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.links.window import RetrySettings
 from forebay.router.settings import RouterSettings
-from forebay.runtime import BackoffSettings
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.router.routers import HEARTBEAT, Router

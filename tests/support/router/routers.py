@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 
 from forebay.api.v1alpha1 import LinkRetry
+from forebay.common.clock import SystemClock
 from forebay.router.links.settings import LinksSettings
 from forebay.router.node import RouterNode
 from forebay.router.service_metrics import service_metrics
@@ -12,7 +13,7 @@ from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.settings import RouterSettings
 from forebay.router.socket_listeners import SocketListeners
 from forebay.router.specs import retry_settings
-from forebay.runtime import DrainSettings, GrpcSettings, Host, HostSettings, SystemClock
+from forebay.runtime import DrainSettings, GrpcSettings, Host, HostSettings
 from forebay.runtime.service import Service
 from support.common.ports import free_port
 

@@ -10,6 +10,7 @@ from unittest.mock import patch
 
 import grpc
 
+from forebay.common.errors import ServiceError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.links.dialer import LinkDialer
 from forebay.router.links.settings import LinkSettings, LinksSettings
@@ -17,7 +18,7 @@ from forebay.router.node import RouterNode
 from forebay.router.registry import ThreadRecord
 from forebay.router.servicer import RouterServicer
 from forebay.router.settings import RouterSettings
-from forebay.runtime import ServiceError, Supervisor
+from forebay.runtime import Supervisor
 from support.common.link_model import duplex
 from support.common.lossy_proxy import SEGMENT_BYTES, transmit_segment
 from support.router.routers import DEFAULT_RETRY

@@ -12,6 +12,7 @@ import grpc
 
 from forebay.client.router import Process, ProcessSettings
 from forebay.client.router.stream import RouterStream
+from forebay.common.errors import ServiceError, UnavailableError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint import handlers
 from forebay.router.gateway import sending
@@ -20,7 +21,7 @@ from forebay.router.links.settings import LinksSettings
 from forebay.router.node import RouterNode
 from forebay.router.servicer import RouterServicer
 from forebay.router.settings import RouterSettings
-from forebay.runtime import DrainSettings, ServiceError, Supervisor, UnavailableError
+from forebay.runtime import DrainSettings, Supervisor
 from support.router.routers import DEFAULT_RETRY
 from support.store.simulation.loop import VirtualLoop
 

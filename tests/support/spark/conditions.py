@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive.conditions.evaluation import CheckedCondition, remaining_rows
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.table import table_schema

@@ -2,7 +2,7 @@
 
 import json
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive.columns import full_schema
 from forebay_spark.archive.delta.actions import add_action
 from forebay_spark.archive.delta.log import Change, DeltaLog

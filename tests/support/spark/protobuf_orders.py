@@ -8,7 +8,7 @@ from tempfile import TemporaryDirectory
 from google.protobuf.message_factory import GetMessageClass
 from grpc_tools import protoc
 
-from forebay.api.message_type import load_message_type
+from forebay.api.jobs.message_type import load_message_type
 
 ORDER = """
 syntax = "proto3";

@@ -4,7 +4,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from google.protobuf.message_factory import GetMessageClass
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-from forebay.api.message_type import load_message_type
+from forebay.api.jobs.message_type import load_message_type
 from support.spark.protobuf_orders import order_type
 
 _VALUES = "uint32 int_value", "uint64 long_value", "float float_value", "double double_value", "bool boolean_value"

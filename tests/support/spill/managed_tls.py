@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 from datetime import UTC, datetime
 from pathlib import Path
 
-from forebay.runtime import CertificateDirectory
+from forebay.common.security.certificates import CertificateDirectory
 from forebay.runtime.network.tls_proxy import TlsProxy
 from forebay_operator.certificates import Authority
 from forebay_operator.reconcile.secret_store import secret_bytes

@@ -4,9 +4,9 @@ import asyncio
 import json
 from math import inf
 
+from forebay.common.clock import SystemClock
 from forebay.lifecycle.report import DetachedDataReport
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import SystemClock
 from forebay.store import upgrades
 from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.amqp.routes import Routes

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.runtime.clock import SystemClock
+from forebay.common.clock import SystemClock
 from forebay.store.budgets.memory_budget import MemoryBudget
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import Quotas, Tenants

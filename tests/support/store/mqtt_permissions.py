@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api.v1alpha1.storeuser import StoreUserSpec
-from forebay.runtime.errors import UnauthenticatedError
+from forebay.common.errors import UnauthenticatedError
 from forebay.store.access.user import LoginSettings, User
 from forebay.store.mqtt.server import MqttServer
 

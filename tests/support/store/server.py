@@ -13,13 +13,10 @@ from typing import Any
 import aiohttp
 
 from forebay.client import Store
-from forebay.runtime import (
-    CertificateDirectory,
-    ClientChannel,
-    HostSettings,
-    KubeApi,
-    SystemClock,
-)
+from forebay.common.clock import SystemClock
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.runtime import HostSettings, KubeApi
 from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
 from forebay.store import service
 from forebay.store.replication.cluster import Cluster

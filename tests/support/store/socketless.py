@@ -6,9 +6,9 @@ from itertools import count
 from types import SimpleNamespace
 from unittest.mock import patch
 
+from forebay.common.network.address import Address
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.network.address import Address
 from forebay.runtime.security.secret import Secret
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.grpc_callers import GrpcCallers

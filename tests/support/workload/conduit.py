@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 
 from forebay.client.conduit import ConduitNodeSettings, Node, SamplesLostError
-from forebay.runtime import UnavailableError
+from forebay.common.errors import UnavailableError
 from support.common.link_model import Link
 from support.common.lossy_proxy import LossyProxy
 from support.common.processes import Forked

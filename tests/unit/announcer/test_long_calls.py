@@ -26,7 +26,7 @@ async def with_turns(call):
 
 
 async def test_slow_batch_of_announces_is_answered_in_order_and_in_turns(monkeypatch):
-    monkeypatch.setattr("forebay.util.turns.TURN_SECONDS", 0)
+    monkeypatch.setattr("forebay.common.turns.TURN_SECONDS", 0)
     handler = GrpcHandler(make_announce_handler())
 
     answers, turns = await with_turns(handler.announce_all([announce(1, peer) for peer in range(10)], CALLER, NOW))

@@ -7,8 +7,8 @@ from forebay.backup.errors import LocationError
 from forebay.backup.repository import BackupRepository
 from forebay.backup.restore import STAGING
 from forebay.cli.backup import bootstrap
+from forebay.common.clock import SystemClock
 from forebay.pb.store.v1.mirror_pb2 import ReplicaState, ReplicaStatus
-from forebay.runtime.clock import SystemClock
 from forebay.store.replication.mirror import state_file
 from forebay.store.replication.mirror.volume import Volume
 

@@ -7,8 +7,8 @@ from forebay.api.v1alpha1 import Outfeed
 from forebay.backup.export import BackupExport
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
+from forebay.common.clock import SystemClock
 from forebay.outfeed.article_storage import ArticleStorage
-from forebay.runtime import SystemClock
 from support.outfeed.feed_logs import key, records
 
 OUTFEED = {"apiVersion": "forebay.dev/v1alpha1", "metadata": {"name": "hub"}, "spec": {"spillRef": {"name": "main"}}}

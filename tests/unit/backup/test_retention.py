@@ -7,7 +7,7 @@ import pytest
 
 from forebay.backup.repository import BackupRepository
 from forebay.backup.retention import StoredBackup, expired, source_of
-from forebay.runtime.object_storage.transfer import MAX_PARTS, part_size
+from forebay.common.object_storage.transfer import MAX_PARTS, part_size
 from support.backup.archives import INFO
 
 

@@ -18,9 +18,11 @@ from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.service_metrics import service_metrics as announcer_metrics
 from forebay.announcer.tracker import Tracker
 from forebay.api.manifests import read_object
+from forebay.api.spill_usage import SpillUsage
 from forebay.api.v1alpha1 import AnnouncerSpec
 from forebay.api.v1alpha1.scheduledbackup import LastBackup
 from forebay.api.v1alpha1.status import ArchiveProgress, ArchiveQueueProgress
+from forebay.common.clock import SystemClock
 from forebay.conduit.durable.formats import SubscriptionState
 from forebay.conduit.durable.subscription_log import SubscriptionLog
 from forebay.conduit.service_metrics import service_metrics as conduit_metrics
@@ -39,7 +41,6 @@ from forebay.protocols.conduit.settings import NodeSettings
 from forebay.router.service_metrics import service_metrics as router_metrics
 from forebay.router.settings import RouterSettings
 from forebay.router.switch import Switch
-from forebay.runtime.clock import SystemClock
 from forebay.runtime.config.revisions import Revisions
 from forebay.runtime.grpc.metrics import RpcMetrics
 from forebay.runtime.grpc.refusals import Refusals
@@ -53,7 +54,6 @@ from forebay.spill.service_metrics import spill_metrics
 from forebay.store.mqtt.administration import collect as mqtt_metrics
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.service_metrics import service_metrics as store_metrics
-from forebay.util.spill_usage import SpillUsage
 from forebay_operator.compactions import RunCounts
 from forebay_operator.compactions.backups import BackupHealth
 from forebay_operator.metrics import (

@@ -7,6 +7,7 @@ import yaml
 
 from forebay.announcer import tracker
 from forebay.announcer.forwarding.outcome import FailureCause
+from forebay.api.spill_usage import FILLING_REASON, REWRITE_REASON
 from forebay.conduit import peer_problems
 from forebay.lifecycle import losses
 from forebay.router import switch
@@ -16,7 +17,6 @@ from forebay.spill.service import UNAVAILABLE_REASON
 from forebay.store.listeners.connections import DEGRADATIONS as LISTENER_REASONS
 from forebay.store.replication import minimum_replicas
 from forebay.store.service_metrics import KINDS
-from forebay.util.spill_usage import FILLING_REASON, REWRITE_REASON
 from forebay_operator.conditions.common import to_reason
 from forebay_operator.reconcile.configuration.config_publisher import TOO_LARGE
 from support.common.environment import CHECKOUT

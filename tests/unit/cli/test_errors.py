@@ -2,7 +2,7 @@ import pytest
 
 from forebay.api import ManifestError
 from forebay.cli.errors import IncompleteError, InputError, describe_error, report_error
-from forebay.runtime import (
+from forebay.common.errors import (
     FieldViolation,
     InvalidArgumentError,
     ResourceExhaustedError,

@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.client.announcer import PAGE_SIZE, TIMEOUT, AnnouncerClient
+from forebay.common.errors import AddressError
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from forebay.runtime import AddressError
 from support.announcer.dispatcher_harness import padded_id
 
 

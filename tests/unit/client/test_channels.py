@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from forebay.client.channels import service_errors
-from forebay.runtime import ServiceError, UnavailableError
-from forebay.runtime.grpc.cancellation import failed
+from forebay.common.errors import ServiceError, UnavailableError
+from forebay.common.grpc.cancellation import failed
 
 
 async def test_grpc_failure_is_raised_as_the_matching_service_error():

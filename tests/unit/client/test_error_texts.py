@@ -6,7 +6,7 @@ import pytest
 
 from forebay.client.store.error_texts import as_error, describe_exception
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.failures import MAX_ERROR_BYTES, MAX_GROUPS, OTHER_ERRORS, ErrorSummary
+from forebay.protocols.store.failures import MAX_ERROR_BYTES, MAX_GROUPS, OTHER_ERRORS, ErrorSummary
 
 
 def parse():

@@ -11,9 +11,9 @@ from forebay.client import NotFoundError, UnavailableError
 from forebay.client.channels import open_channel
 from forebay.client.failures import explain
 from forebay.client.router import Dropped, Marker, OutcomeUnknown
+from forebay.common.grpc.cancellation import failed
 from forebay.pb.router.v1.router_pb2 import Registration
 from forebay.pb.store.v1.store_pb2 import OUTCOME_UNROUTED, Confirm
-from forebay.runtime.grpc.cancellation import failed
 from support.client.grpc_errors import failed as failed_with_status
 
 PACKAGES = ("", ".router", ".conduit", ".conduitservice", ".bridge")

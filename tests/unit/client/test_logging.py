@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from forebay.util.library_log import LibraryLogger
+from forebay.common.library_log import LibraryLogger
 
 
 def test_a_record_has_the_event_and_its_fields_in_its_message(caplog):
@@ -21,7 +21,7 @@ def test_a_record_has_the_event_and_its_fields_in_its_message(caplog):
 @pytest.mark.slow
 def test_a_service_logs_the_fields_separately_and_redacted():
     program = (
-        "from forebay.util.library_log import LibraryLogger;"
+        "from forebay.common.library_log import LibraryLogger;"
         "from forebay.runtime import configure_logs; configure_logs();"
         "LibraryLogger('forebay.client').warning('will be retried', seconds=2, password='hunter2')"
     )

@@ -4,7 +4,7 @@ import grpc
 import pytest
 
 from forebay.client.resending import MAX_REFUSALS, Resending
-from forebay.runtime.grpc.cancellation import failed
+from forebay.common.grpc.cancellation import failed
 
 LARGE = 4 << 20
 TOO_LARGE = failed("Received http2 header with status: 413", grpc.StatusCode.UNKNOWN)

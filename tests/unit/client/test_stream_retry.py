@@ -8,7 +8,8 @@ from grpc.aio import AioRpcError, Metadata
 
 from forebay.client.channels import open_channel
 from forebay.client.retrying import StreamRetry
-from forebay.runtime import BackoffSettings, InvalidArgumentError, NotFoundError, ServiceError, UnavailableError
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import InvalidArgumentError, NotFoundError, ServiceError, UnavailableError
 from support.client.grpc_errors import failed
 from support.common.fake_clock import FakeClock
 

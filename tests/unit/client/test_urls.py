@@ -7,7 +7,7 @@ import pytest
 from forebay.client import OutfeedClient, Store
 from forebay.client.sync import SyncStore
 from forebay.client.urls import Destination, parse_destination
-from forebay.runtime import AddressError
+from forebay.common.errors import AddressError
 
 
 @pytest.mark.parametrize(

@@ -2,9 +2,9 @@
 
 import pytest
 
+from forebay.common import errors as runtime
 from forebay.conduit.errors import NodeEndedError, translate_errors
 from forebay.protocols.conduit import errors as core
-from forebay.runtime import errors as runtime
 
 
 @pytest.mark.parametrize(

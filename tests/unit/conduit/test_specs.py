@@ -5,6 +5,7 @@ from math import inf
 import pytest
 
 from forebay.api.v1alpha1 import ConduitNode, ConduitNodeSpec
+from forebay.common.errors import FieldError
 from forebay.conduit.specs import (
     client_settings,
     derive_peer_id,
@@ -15,7 +16,6 @@ from forebay.conduit.specs import (
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.transport.endpoints import Endpoint
 from forebay.protocols.conduit.wire.extras import Extra
-from forebay.runtime.errors import FieldError
 
 ALWAYS_OFFERED = Extra.SELECTIVE_ACKS | Extra.DISCARDS | Extra.FRAGMENT_RUNS | Extra.LOSSES
 

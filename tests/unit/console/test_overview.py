@@ -3,6 +3,7 @@
 from datetime import timedelta
 from itertools import combinations
 
+from forebay.api.spill_usage import SpillUsage
 from forebay.console.kinds import KINDS
 from forebay.console.kinds.conduit import subscription_item
 from forebay.console.kinds.shovel import shovel_item
@@ -16,7 +17,6 @@ from forebay.pb.shovel.v1 import shovel_pb2
 from forebay.pb.store.v1.store_pb2 import GetStoreResponse
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.service import SpillBacklog
-from forebay.util.spill_usage import SpillUsage
 
 STORE, HUB, SPILL = Ref("Store", "n", "main"), Ref("Outfeed", "n", "hub"), Ref("Spill", "n", "main")
 SHOVEL = Ref("Shovel", "n", "mover")

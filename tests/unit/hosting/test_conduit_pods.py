@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.api.v1alpha1 import ConduitNode
+from forebay.common.errors import SettingsError
 from forebay.hosting.replicas import POD, ConduitPods, pod_ordinal
-from forebay.runtime.errors import SettingsError
 
 
 def test_conduit_pod_derives_sibling_addresses_from_their_ordinals():

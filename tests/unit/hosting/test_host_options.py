@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Router, Store
+from forebay.common.errors import AddressError
 from forebay.hosting.host_options import HostOptions
-from forebay.runtime.errors import AddressError
 from forebay.runtime.grpc.server import PENDING_CALL_BYTES, bind
 
 

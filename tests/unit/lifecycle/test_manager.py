@@ -6,11 +6,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError, NotFoundError, UnavailableError
 from forebay.lifecycle import catalog_file
 from forebay.lifecycle.loss_recorder import LossRecorder
 from forebay.msgstore import RealDisk
 from forebay.msgstore.damage_log import DamageLog
-from forebay.runtime.errors import FailedPreconditionError, NotFoundError, UnavailableError
 from support.common.lifecycle_harness import RETENTION, LifecycleHarness
 
 

@@ -9,10 +9,10 @@ from forebay.api.v1alpha1 import API_VERSION, Store, StorePolicy, StoreQueue
 from forebay.cli.errors import InputError
 from forebay.cli.manifests.importers import import_files
 from forebay.cli.options import Output
+from forebay.common.qualified_names import qualify
 from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.spec import QueueSpec
-from forebay.util.qualified_names import qualify
 from support.common.imported_manifests import MOSQUITTO, contents
 
 CAP = {"name": "cap", "vhost": "/", "pattern": ".*", "definition": {"max-length": 5}}

@@ -2,9 +2,9 @@
 
 from unittest.mock import Mock
 
+from forebay.common.command_errors import UnreachableError
+from forebay.common.errors import UnavailableError
 from forebay.migration.outages import QUIET_SECONDS, OutageReporter
-from forebay.runtime.errors import UnavailableError
-from forebay.util.command_errors import UnreachableError
 
 
 def test_each_outage_of_each_broker_is_reported_once():

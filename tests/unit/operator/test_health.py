@@ -8,7 +8,8 @@ from kubernetes.aio.client.exceptions import ApiException
 from prometheus_client import CollectorRegistry, Counter
 from structlog.testing import capture_logs
 
-from forebay.runtime import AddressError, parse_address
+from forebay.common.errors import AddressError
+from forebay.common.network.address import parse_address
 from forebay_operator import health
 from forebay_operator.errors import UnavailableError
 from forebay_operator.health import MAX_SILENCE_SECONDS, HealthServer, Heartbeat, warn_until_answered

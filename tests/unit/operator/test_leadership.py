@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.runtime import LeaseError
+from forebay.common.errors import LeaseError
 from forebay_operator.errors import ConflictError, NotFoundError, UnavailableError
 from forebay_operator.leadership import LeaseApi
 

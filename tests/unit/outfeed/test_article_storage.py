@@ -9,13 +9,13 @@ from unittest.mock import Mock, patch
 
 import pytest
 
+from forebay.common.errors import SettingsError
 from forebay.feed_log.log_segment import LogRecord
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
 from forebay.msgstore.disk import RealFile
 from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.incoming.id_table import HEADER_BYTES, IdTable
 from forebay.outfeed.token import Token, message_key
-from forebay.runtime.errors import SettingsError
 from support.common.fake_clock import FakeClock
 from support.outfeed.article_storage import LOG_LIMIT, message_id, open_article_storage, wire
 

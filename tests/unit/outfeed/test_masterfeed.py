@@ -401,7 +401,7 @@ async def test_concurrent_batches_are_checked_and_stored_in_arrival_order(intake
 
 
 async def test_slow_routing_lets_other_tasks_run_but_no_batch_overtake(intake, monkeypatch):
-    monkeypatch.setattr("forebay.util.turns.TURN_SECONDS", 0)
+    monkeypatch.setattr("forebay.common.turns.TURN_SECONDS", 0)
     route, steps = intake.masterfeed.routing.route, []
 
     def slow_route(article):

@@ -7,12 +7,12 @@ from unittest.mock import patch
 
 import pytest
 
+from forebay.common.errors import NotFoundError, UnavailableError
 from forebay.msgstore import RealDisk
 from forebay.outfeed.incoming.intake import Verdict
 from forebay.outfeed.peer_manager import PeerManager
 from forebay.outfeed.peering.peer import PAUSED_BY_CALL
 from forebay.outfeed.sending.feed import Outcome
-from forebay.runtime.errors import NotFoundError, UnavailableError
 from forebay.spill import Change, SpillFullError
 from support.common.fake_clock import settle
 from support.common.manifests import peer_options

@@ -5,6 +5,13 @@ from dataclasses import replace
 
 import pytest
 
+from forebay.common.errors import (
+    FailedPreconditionError,
+    InvalidArgumentError,
+    NotFoundError,
+    ResourceExhaustedError,
+    UnavailableError,
+)
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import IntakeResult, Verdict
 from forebay.outfeed.peering.peer import PAUSED_BY_CALL
@@ -19,13 +26,6 @@ from forebay.outfeed.servicer import (
     explanation,
 )
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime.errors import (
-    FailedPreconditionError,
-    InvalidArgumentError,
-    NotFoundError,
-    ResourceExhaustedError,
-    UnavailableError,
-)
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock, settle
 from support.common.manifests import peer_options

@@ -7,11 +7,11 @@ import grpc
 import pytest
 
 from forebay.client.router import MAX_MESSAGE_BYTES, DroppedError, Flag, OutcomeUnknownError, QueueLimits
+from forebay.common.errors import AbortedError, InvalidArgumentError, ServiceError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.message import read_fields
 from forebay.router.gateway import subscriber
 from forebay.router.settings import NameRule
-from forebay.runtime.errors import AbortedError, InvalidArgumentError, ServiceError
 from support.router.threads import Inbox
 from support.router.virtual import FakeCall, scenario, settle
 
@@ -302,7 +302,7 @@ async def test_send_to_the_thread_of_another_call_is_rejected(domain):
 
 @scenario()
 async def test_slow_check_of_a_call_lets_other_calls_go_on_and_sends_nothing_before_its_end(domain, monkeypatch):
-    monkeypatch.setattr("forebay.util.turns.TURN_SECONDS", 0)
+    monkeypatch.setattr("forebay.common.turns.TURN_SECONDS", 0)
     [router], inbox = domain.routers, Inbox()
     await domain.thread("billing", inbox)
     await router.send("billing", "first")

@@ -2,9 +2,9 @@ from dataclasses import replace
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError, ResourceExhaustedError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.processes import ProcessTable
-from forebay.runtime import InvalidArgumentError, ResourceExhaustedError
 from unit.router.switches import make_switch, parcel
 
 

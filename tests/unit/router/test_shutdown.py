@@ -7,9 +7,9 @@ import grpc
 import pytest
 
 from forebay.client.router import DroppedError, Flag, OutcomeUnknownError
+from forebay.common.errors import ServiceError, UnavailableError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.gateway.embedded import EmbeddedProcess
-from forebay.runtime import ServiceError, UnavailableError
 from support.router.threads import Inbox
 from support.router.virtual import FakeCall, now, scenario, settle
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from forebay.common.errors import NotFoundError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.message import plain_prefix
 from forebay.router import alarm_board, traces
@@ -11,7 +12,6 @@ from forebay.router.outlet import Outlet
 from forebay.router.registry import ThreadRecord, ThreadRegistry
 from forebay.router.settings import NameRule, RouterSettings
 from forebay.router.traces import Trace, Tracer
-from forebay.runtime import NotFoundError
 from support.common.fake_clock import FakeClock
 from unit.router.switches import LIMITS, parcel, receipt, signal
 

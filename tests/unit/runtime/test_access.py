@@ -2,7 +2,7 @@ import pytest
 
 from forebay.api.access.policy import OPEN, Policy, make_policy
 from forebay.api.v1alpha1 import AccessRule
-from forebay.runtime import PermissionDeniedError, UnauthenticatedError
+from forebay.common.errors import PermissionDeniedError, UnauthenticatedError
 from forebay.runtime.security.access import Authorizer, Caller
 
 OFFER = "forebay.outfeed.v1.OutfeedService/Offer"

@@ -2,7 +2,8 @@ import asyncio
 
 import pytest
 
-from forebay.runtime import ByteBudget, ResourceExhaustedError
+from forebay.common.errors import ResourceExhaustedError
+from forebay.runtime import ByteBudget
 from support.common.fake_clock import settle
 
 

@@ -5,8 +5,8 @@ import re
 
 import pytest
 
-from forebay.runtime.object_storage.clouds import CloudAccess
-from forebay.runtime.object_storage.errors import delta_problem
+from forebay.common.object_storage.clouds import CloudAccess
+from forebay.common.object_storage.errors import delta_problem
 
 AZURE = "abfss://lake@shop.dfs.core.windows.net"
 GOOGLE = "gs://lake"

@@ -2,7 +2,8 @@ import asyncio
 
 import pytest
 
-from forebay.runtime import ConfigDocument, FieldViolation, ResourceResult
+from forebay.common.errors import FieldViolation
+from forebay.runtime import ConfigDocument, ResourceResult
 from forebay.runtime.config.applier import Configuration
 from forebay.runtime.config.revisions import Revisions
 from support.common.fake_clock import settle

@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.common.errors import SettingsError
 from forebay.runtime.data_directory import DataDirectoryLock
-from forebay.runtime.errors import SettingsError
 
 
 async def test_data_directory_is_created_and_locked_until_released(tmp_path):

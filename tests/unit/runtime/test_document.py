@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.runtime import ConfigDocument, InvalidArgumentError, Secret
+from forebay.common.errors import FieldError, InvalidArgumentError
+from forebay.runtime import ConfigDocument, Secret
 from forebay.runtime.config import document as documents
-from forebay.runtime.errors import FieldError
 
 TEXTS = st.text(st.characters(exclude_categories=["Cs"]), max_size=8)
 VALUES = st.recursive(

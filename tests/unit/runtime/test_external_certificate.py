@@ -6,9 +6,9 @@ from contextlib import suppress
 import pytest
 from cryptography.x509 import DNSName
 
-from forebay.runtime import CertificateDirectory, ConfigDocument, Secret
-from forebay.runtime.security.certificates import EXTERNAL
-from forebay.runtime.security.tls import SocketTls
+from forebay.common.security.certificates import EXTERNAL, CertificateDirectory
+from forebay.common.security.tls import SocketTls
+from forebay.runtime import ConfigDocument, Secret
 from forebay.store.listeners.tls import ListenerTls
 from support.common.certificate_authority import CertificateAuthority
 

@@ -2,7 +2,8 @@ import json
 
 import pytest
 
-from forebay.runtime import FileLease, LeaseError
+from forebay.common.errors import LeaseError
+from forebay.runtime import FileLease
 
 
 @pytest.fixture

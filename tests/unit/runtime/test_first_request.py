@@ -2,7 +2,7 @@ import asyncio
 
 import pytest
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.runtime.grpc.first_request import read_first_request
 from support.common.eventually import eventually
 

@@ -7,7 +7,7 @@ import pytest
 
 PROGRAM = """
 import logging, os, threading
-from forebay.runtime.grpc.process_checks import warn_at_first_fork
+from forebay.common.grpc.process_checks import warn_at_first_fork
 
 warn_at_first_fork(["a channel"])
 lock = threading.Lock()

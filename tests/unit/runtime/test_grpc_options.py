@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from grpc._cython import cygrpc
 
-from forebay.runtime.grpc.channel import ChannelSettings
+from forebay.common.grpc.channel import ChannelSettings
 from forebay.runtime.grpc.server import GrpcSettings
 
 LIBRARY = Path(cygrpc.__file__).read_bytes()

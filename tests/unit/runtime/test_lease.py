@@ -3,7 +3,9 @@ from random import Random
 
 import pytest
 
-from forebay.runtime import BackoffSettings, Lease, LeaseError, LeaseSettings
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import LeaseError
+from forebay.runtime import Lease, LeaseSettings
 from support.common.fake_clock import FakeClock, settle
 
 SETTINGS = LeaseSettings(seconds=15, retry=BackoffSettings(1, 5, 0))

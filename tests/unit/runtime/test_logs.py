@@ -6,7 +6,8 @@ import pytest
 import structlog
 from structlog.contextvars import bound_contextvars
 
-from forebay.runtime import Secret, SettingsError, configure_logs
+from forebay.common.errors import SettingsError
+from forebay.runtime import Secret, configure_logs
 
 
 @pytest.fixture

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.runtime.errors import ResourceExhaustedError
+from forebay.common.errors import ResourceExhaustedError
 from forebay.runtime.grpc.open_calls import MIN_UNARY_CALLS, OpenCall, OpenCalls
 from forebay.runtime.memory import PROCESS, Pressure
 from forebay.runtime.security.access import Caller

@@ -4,7 +4,7 @@ from collections import Counter
 
 import pytest
 
-from forebay.runtime.errors import ResourceExhaustedError
+from forebay.common.errors import ResourceExhaustedError
 from forebay.runtime.grpc.overload import Overload
 
 LIMIT = 1000

@@ -5,7 +5,7 @@ from contextlib import nullcontext, suppress
 
 import pytest
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.runtime.grpc.socket_context import certificate_chain
 from forebay.runtime.security.peer_certificates import CertificateChecker, parse_peer_certificate
 from support.common.certificate_authority import CertificateAuthority

@@ -7,7 +7,7 @@ from unittest.mock import AsyncMock, MagicMock, Mock
 import grpc
 import pytest
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.runtime.grpc.interceptor import CallGuard
 
 

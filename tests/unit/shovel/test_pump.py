@@ -3,7 +3,7 @@
 import asyncio
 from contextlib import nullcontext
 
-from forebay.runtime import SystemClock
+from forebay.common.clock import SystemClock
 from forebay.shovel.endpoints import BATCH_BYTES, BATCH_MESSAGES, Envelope, Outcome, Source, Stream
 from forebay.shovel.progress import Progress
 from forebay.shovel.pump import Pump

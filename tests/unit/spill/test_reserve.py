@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.common.sizes import MEBIBYTE
 from forebay.spill.sharing.reserve import ServerMemory
-from forebay.util.sizes import MEBIBYTE
 
 LIMIT = 64 * MEBIBYTE
 STEP = 50_000

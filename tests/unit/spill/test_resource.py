@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.api import read_objects
+from forebay.common.errors import FieldError
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import FieldError
 from forebay.runtime.security.secret import Secret
 from forebay.spill.resource import spill_url
 from support.common.manifests import NAMESPACE, spill

@@ -5,7 +5,7 @@ from unittest.mock import Mock, call
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import COPIES_HEADER, copies_of, record_copies
+from forebay.protocols.store.copy_keys import COPIES_HEADER, copies_of, record_copies
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.queueing.dead_letters.deaths import EXPIRED, make_dead_letter
 from forebay.store.queueing.publishing.messages import Messages, PublishBatch

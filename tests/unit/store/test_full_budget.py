@@ -6,9 +6,9 @@ import pytest
 from pika import spec
 
 from forebay.api.v1alpha1 import StoreSpec
+from forebay.common.errors import ResourceExhaustedError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import memory
-from forebay.runtime.errors import ResourceExhaustedError
 from forebay.runtime.grpc.connections import TLS_CONNECTION_BYTES
 from forebay.runtime.memory import BASE_BYTES, Pressure, ProcessMemory, headroom
 from forebay.store.budgets.fractions import ALLOWANCE_SHARE, CONNECTIONS_SHARE, FLOOR_SHARE

@@ -8,8 +8,9 @@ from unittest.mock import patch
 import pytest
 from pika import spec
 
+from forebay.common import turns
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
 from forebay.store.management.queues import QueueReports
 from forebay.store.mqtt.wire import packets
 from forebay.store.mqtt.wire.fields import string, with_length
@@ -18,7 +19,6 @@ from forebay.store.queueing.publishing.exchange_types import _TopicMatcher
 from forebay.store.queueing.publishing.router import MessageRouter
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.store.queueing.queue_process import QueueProcess
-from forebay.util import turns
 from support.common.eventually import eventually
 from support.store.amqp_peer import publish_frames
 from support.store.socketless import SocketlessStore

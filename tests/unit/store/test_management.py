@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError
 from forebay.store.access.patterns import compile_pattern
 from forebay.store.management.listing import shaped
 from forebay.store.management.rates import Rates

@@ -5,14 +5,14 @@ import json
 import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
+from forebay.common.errors import FieldError
+from forebay.common.qualified_names import qualify
 from forebay.lifecycle.children import read_child
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FieldError
 from forebay.store.broker.arguments import check_fits_resource, declared_spec
 from forebay.store.configuration import queue_spec
 from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
-from forebay.util.qualified_names import qualify
 
 STORE = ("Store", "default", "main")
 QUORUM = {"x-queue-type": "quorum"}

@@ -9,12 +9,12 @@ import pytest
 from pika.spec import Queue
 
 from forebay.cli.store.views import queue_row
+from forebay.common.errors import UnavailableError
 from forebay.console.kinds.queue import queue_item
 from forebay.console.source import Ref
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
+from forebay.protocols.store.queue_depth import MESSAGE_STATES
 from forebay.store.service_metrics import service_metrics
-from forebay.util.queue_depth import MESSAGE_STATES
 from forebay_operator.conditions import storequeue_status
 from forebay_operator.pods.queue_summary import QueueSummary
 from support.common.eventually import eventually

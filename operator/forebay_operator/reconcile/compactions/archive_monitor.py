@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from forebay.api.v1alpha1 import CompactionSpec
 from forebay.api.v1alpha1.status import ArchiveProgress
+from forebay.common.network.address import Address
 from forebay.pb.store.v1.store_pb2 import QueueStatus
-from forebay.runtime.network.address import Address
 from forebay_operator.body import Body
 from forebay_operator.compactions.continuous import STATUS_PORT, DriverReport, merge_progress
 from forebay_operator.pods.driver_client import DriverError, fetch_progress

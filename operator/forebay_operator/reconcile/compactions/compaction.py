@@ -8,11 +8,11 @@ from datetime import datetime
 
 import structlog
 
-from forebay.api.spill_threshold import SpillWatch, has_missed_a_service
+from forebay.api.jobs.spill_threshold import SpillWatch, has_missed_a_service
+from forebay.api.spill_usage import combined_usage
 from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, CompactionSpec, Engine, Outfeed, Spill, Store, TargetKind
 from forebay.api.v1alpha1.status import ArchiveProgress
-from forebay.util.spill_usage import combined_usage
 from forebay_operator.body import Body, identity_of, is_terminating, referenced_namespace
 from forebay_operator.compactions import (
     Decision,

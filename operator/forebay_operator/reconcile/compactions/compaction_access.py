@@ -6,8 +6,8 @@ from contextlib import suppress
 from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, Outfeed, Store
 from forebay.api.v1alpha1.workload import CaSource
-from forebay.util.bucket_uris import is_azure_or_google
-from forebay.util.qualified_names import DEFAULT_HOST, qualify
+from forebay.common.bucket_uris import is_azure_or_google
+from forebay.common.qualified_names import DEFAULT_HOST, qualify
 from forebay_operator.body import Body, name_of, referenced_name
 from forebay_operator.compactions.needs import called_methods, location_problem, uses_bucket
 from forebay_operator.errors import ForbiddenError, MissingError, ReconcileError

@@ -14,8 +14,8 @@ from forebay.api.narrowing.services import stated_grants
 from forebay.api.store_names import foreign_namespace
 from forebay.api.v1alpha1 import Compaction, Store, StoreUser
 from forebay.api.v1alpha1.store_grant import Grant, covers
-from forebay.runtime.security.certificates import CHAIN
-from forebay.util.qualified_names import qualify, split
+from forebay.common.qualified_names import qualify, split
+from forebay.common.security.certificates import CHAIN
 from forebay_operator.body import name_of
 from forebay_operator.compactions.needs import called_methods
 from forebay_operator.errors import ForbiddenError, MissingError, NotGrantedError, ReconcileError

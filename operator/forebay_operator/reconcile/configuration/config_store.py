@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
 from forebay.api.v1alpha1 import Service
-from forebay.runtime import InvalidArgumentError
+from forebay.common.errors import InvalidArgumentError
 from forebay.runtime.config.document import decode
 from forebay.runtime.config.parts import INDEX, assemble, encode_index, piece_name, read_parts
 from forebay_operator.body import Body, Identity

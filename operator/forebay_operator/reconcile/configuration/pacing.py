@@ -8,7 +8,7 @@ or deleted.
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass
 
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay_operator.body import Body, identity_of, name_of
 from forebay_operator.configuration import Composition
 from forebay_operator.configuration.entry import part_of

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from forebay.api.access.principals import KUBECTL
 from forebay.api.v1alpha1 import ServerTls, Service
 from forebay.api.v1alpha1.workload import CaReference
-from forebay.runtime.security.certificates import (
+from forebay.common.security.certificates import (
     AUTHORITIES,
     CHAIN,
     CLIENT_AUTHORITIES,
@@ -55,7 +55,7 @@ class Served(NamedTuple):
     It covers the certificate that the service presents inside the cluster, and any certificate for external clients.
     """
     files: Mapping[str, bytes] = {}
-    """The optional files of its certificate directory, which `forebay.runtime.security.certificates` describes."""
+    """The optional files of its certificate directory, which `forebay.common.security.certificates` describes."""
 
 
 class CertificateManager:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 
 from forebay.api.access.principals import KUBECTL, client_of
 from forebay.api.access.series import Series
-from forebay.runtime.security.certificates import CHAIN
+from forebay.common.security.certificates import CHAIN
 from forebay_operator.body import Body, identity_of
 from forebay_operator.certificates import series_of
 from forebay_operator.kube import KubeClient

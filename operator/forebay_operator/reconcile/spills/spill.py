@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from secrets import token_urlsafe
 
 from forebay.api.v1alpha1 import Spill
-from forebay.runtime.security.certificates import Certificates
+from forebay.common.security.certificates import Certificates
 from forebay_operator.body import Body, is_terminating, name_of, referenced_name
 from forebay_operator.certificates import certificates_in, renewed
 from forebay_operator.conditions import ResourceIssue, Workload, is_paused, paused_status, spill_status, with_warnings

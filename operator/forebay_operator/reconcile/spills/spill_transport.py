@@ -10,7 +10,7 @@ from datetime import timedelta
 from typing import NamedTuple
 
 from forebay.api.v1alpha1 import Spill
-from forebay.runtime.security.certificates import CHAIN
+from forebay.common.security.certificates import CHAIN
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.workload import is_ready_since
 from forebay_operator.configuration import secret_texts

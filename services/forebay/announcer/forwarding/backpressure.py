@@ -2,7 +2,7 @@
 
 import asyncio
 
-from forebay.util.cancellation import shielded
+from forebay.common.cancellation import shielded
 
 MAX_WAIT = 2.0
 """Longest pause of announce handling, in seconds. Answering clients matters more than forwarding their announces."""

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.job import Job, PendingKey
     from forebay.announcer.forwarding.outcome import Outcome
     from forebay.announcer.forwarding.status import QueueStatus
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
     Send = Callable[[ForwarderSpec, Announce], Awaitable[Outcome]]
     """Sends an announce upstream. Failures are returned, not raised."""

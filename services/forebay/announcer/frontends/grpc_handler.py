@@ -9,8 +9,8 @@ from forebay.announcer.errors import RefusedError, RequestError
 from forebay.announcer.frontends.announce_handler import RequestCounters
 from forebay.announcer.messages import read_announce
 from forebay.announcer.wire.peer_messages import encode_peers
+from forebay.common.turns import Turn
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from forebay.util.turns import Turn
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

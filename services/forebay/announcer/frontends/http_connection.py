@@ -12,7 +12,7 @@ import structlog
 if TYPE_CHECKING:
     from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
     from forebay.announcer.frontends.proxies import TrustedProxies
-    from forebay.runtime import Clock
+    from forebay.common.clock import Clock
 
 READ_BYTES = 64 * 1024
 

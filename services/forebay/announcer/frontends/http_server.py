@@ -15,14 +15,15 @@ from typing import TYPE_CHECKING, Any
 from forebay.announcer.frontends.http_connection import HttpConnection
 from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
 from forebay.announcer.wire.addresses import packed
-from forebay.runtime.errors import AddressError
+from forebay.common.errors import AddressError
 from forebay.runtime.network.acceptor import BACKLOG, Acceptor, bind_in_thread
 from forebay.runtime.network.dual_stack import localhost_socket
 
 if TYPE_CHECKING:
     from forebay.announcer.frontends.http_handler import HttpHandler
     from forebay.announcer.frontends.proxies import TrustedProxies
-    from forebay.runtime import Address, Clock
+    from forebay.common.clock import Clock
+    from forebay.common.network.address import Address
     from forebay.runtime.grpc.refusals import Refusals
 
 DEFER_SECONDS = 1

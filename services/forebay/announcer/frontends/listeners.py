@@ -14,8 +14,8 @@ from forebay.announcer.frontends.http_server import HttpServer
 from forebay.announcer.frontends.udp_handler import UdpHandler
 from forebay.announcer.frontends.udp_server import UdpServer
 from forebay.announcer.wire.connection_id import ConnectionIds
-from forebay.runtime.backoff import Backoff, BackoffSettings
-from forebay.runtime.errors import AddressError
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.errors import AddressError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -24,7 +24,8 @@ if TYPE_CHECKING:
     from forebay.announcer.frontends.http_response import Page
     from forebay.announcer.frontends.http_server import HttpLimits
     from forebay.announcer.frontends.proxies import TrustedProxies
-    from forebay.runtime import Address, Clock
+    from forebay.common.clock import Clock
+    from forebay.common.network.address import Address
     from forebay.runtime.grpc.refusals import Refusals
 
 SECRET_BYTES = 32

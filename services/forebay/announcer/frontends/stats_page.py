@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from forebay.announcer.frontends.announce_handler import RequestCounters
     from forebay.announcer.swarms.swarm import Swarm
     from forebay.api.v1alpha1 import AnnouncerSpec
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
 PATH = b"/stats"
 CACHE_SECONDS = 1.0

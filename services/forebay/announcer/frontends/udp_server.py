@@ -12,12 +12,13 @@ import structlog
 
 from forebay.announcer.frontends.datagram_batch import IS_AVAILABLE, DatagramBatch
 from forebay.announcer.frontends.single_datagrams import SingleDatagrams
-from forebay.runtime.errors import AddressError
+from forebay.common.errors import AddressError
 from forebay.runtime.network.dual_stack import IPV4_LOCALHOST, IPV6_LOOPBACK
 
 if TYPE_CHECKING:
     from forebay.announcer.frontends.udp_handler import UdpHandler
-    from forebay.runtime import Address, Clock
+    from forebay.common.clock import Clock
+    from forebay.common.network.address import Address
 
 RECEIVE_BUFFER_BYTES = 4 << 20
 """Requested socket buffer size. The kernel may grant less."""

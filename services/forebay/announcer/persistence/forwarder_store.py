@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from forebay.announcer.forwarding.dispatcher import Dispatcher
     from forebay.announcer.forwarding.forwarders import ForwarderState
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
 NAME = "forwarders.json"
 VERSION = 1

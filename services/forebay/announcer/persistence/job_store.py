@@ -20,14 +20,14 @@ from forebay.announcer.persistence.change_buffer import ChangeBuffer
 from forebay.announcer.persistence.digest import NO_DIGEST, spec_digest
 from forebay.announcer.persistence.job_codec import ClockReading, decode, due, encode, row_key
 from forebay.announcer.persistence.overflow_stream import OverflowStream
+from forebay.common.cancellation import shielded
 from forebay.spill import LeaseLostError, Row, SpillError, SpillFullError
-from forebay.util.cancellation import shielded
 
 if TYPE_CHECKING:
     from forebay.announcer.forwarding.dispatcher import Dispatcher
     from forebay.announcer.forwarding.job import Job, PendingKey
     from forebay.announcer.persistence.change_buffer import Batch
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
     from forebay.spill import Spill
 
 OWNER = "jobs"

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from forebay.announcer.forwarding.dispatcher import Dispatcher
     from forebay.announcer.forwarding.job import Job, PendingKey
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
     from forebay.spill import Entry, Spill
     from forebay.spill.lease import LeaseHolder
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from forebay.announcer.swarms.swarm_table import SwarmTable
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
 SLICE = 0.001
 """Seconds of serialization before yielding to the event loop."""

@@ -7,7 +7,7 @@ import socket
 from collections import OrderedDict
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.util.cancellation import shielded
+from forebay.common.cancellation import shielded
 
 if TYPE_CHECKING:
     from forebay.runtime.network.happy_eyeballs import AddressInfo

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
     from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
     from forebay.announcer.forwarding.outcome import Outcome
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
 MAX_REDIRECTS = 5
 MAX_RETRY_AFTER_LENGTH = 64

@@ -13,7 +13,7 @@ from forebay.announcer.wire.addresses import packed
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
 CONNECTION_ID_TTL = 60.0
 """Seconds for which a connection id may be used (BEP 15)."""

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
     from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
     from forebay.announcer.forwarding.outcome import Outcome
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
     from forebay.runtime.network.happy_eyeballs import AddressInfo
 
 RETRANSMIT_TIMEOUT = 15.0

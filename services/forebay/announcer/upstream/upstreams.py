@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from forebay.announcer.announce import Announce
     from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
     from forebay.announcer.forwarding.outcome import Outcome
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
 
 HIDDEN = "…"
 MIN_KEY_LENGTH = 6

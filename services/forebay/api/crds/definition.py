@@ -11,6 +11,7 @@ from forebay.api.crds import cel
 from forebay.api.crds.fields import field_type_at
 from forebay.api.crds.structural import Schema, object_schema, validations_schema
 from forebay.api.crds.validations import Validation
+from forebay.api.jobs.stored_bytes import AFTER, BEFORE
 from forebay.api.kinds import GROUP, RESOURCE_KINDS, VERSION, parent_field
 from forebay.api.model import Model
 from forebay.api.store_names import NAME_FIELDS, TEAM_SUFFIX
@@ -55,7 +56,6 @@ from forebay.api.v1alpha1.status import (
 )
 from forebay.api.v1alpha1.workload import ServiceSpec
 from forebay.api.values import Text
-from forebay.util.stored_bytes import AFTER, BEFORE
 
 Column = dict[str, Any]
 

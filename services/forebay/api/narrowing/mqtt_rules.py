@@ -6,8 +6,8 @@ The user keeps only the access that both the old and the new rules allow.
 from collections.abc import Iterator, Sequence
 from itertools import product
 
+from forebay.api.narrowing.topic_filters import covers, intersection
 from forebay.api.v1alpha1.storeuser import MAX_FILTERS, MAX_MQTT_RULES, MqttRule
-from forebay.util.topic_filters import covers, intersection
 
 NO_TOPICS = (MqttRule(),)
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import Any
 
 from forebay.api.v1alpha1 import NntpListener, Outfeed, OutfeedSpec
-from forebay.util.networks import LOOPBACK_NETWORKS, parse_network
+from forebay.common.networks import LOOPBACK_NETWORKS, parse_network
 
 
 def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:

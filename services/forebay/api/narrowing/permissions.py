@@ -6,9 +6,9 @@ The user keeps only the access that both the old and the new permissions allow.
 import re
 
 from forebay.api.narrowing.mqtt_rules import common_mqtt_rules
+from forebay.api.narrowing.pattern_inclusion import includes
 from forebay.api.queue_settings import TOPIC_EXCHANGE
 from forebay.api.v1alpha1.storeuser import MAX_TOPIC_PERMISSIONS, Permission, TopicPermission
-from forebay.util.pattern_inclusion import includes
 
 ALL = ".*"
 _PLACEHOLDER = re.compile(r"\{(username|vhost|device)\}")

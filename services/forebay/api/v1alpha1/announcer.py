@@ -39,7 +39,7 @@ from forebay.api.values import (
     quote_value,
     validation_error,
 )
-from forebay.util.sizes import GIBIBYTE
+from forebay.common.sizes import GIBIBYTE
 
 MAX_INFO_HASHES = 10_000
 """Maximum number of info hashes in an allow or deny list."""

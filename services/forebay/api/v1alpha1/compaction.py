@@ -8,7 +8,14 @@ from typing import Annotated, ClassVar, Literal, Self
 from pydantic import Field, model_validator
 from pydantic_core import PydanticCustomError
 
-from forebay.api.message_type import MAX_INLINE_LENGTH, load_message_type
+from forebay.api.jobs.message_type import MAX_INLINE_LENGTH, load_message_type
+from forebay.api.jobs.table_schema import (
+    MAX_MESSAGE_DEPTH,
+    MAX_SCHEMA_LENGTH,
+    MIN_MESSAGE_DEPTH,
+    check_event_time,
+    parse_schema,
+)
 from forebay.api.model import NO_CRD_DEFAULT, Items, Model
 from forebay.api.rules import (
     AllowedWhen,
@@ -23,20 +30,13 @@ from forebay.api.rules import (
     Transition,
     error_context,
 )
-from forebay.api.table_schema import (
-    MAX_MESSAGE_DEPTH,
-    MAX_SCHEMA_LENGTH,
-    MIN_MESSAGE_DEPTH,
-    check_event_time,
-    parse_schema,
-)
 from forebay.api.v1alpha1.metadata import WORD, Metadata, Name, NamespaceName, Reference, Resource
 from forebay.api.v1alpha1.object_storage import ObjectStorage as ObjectStorage
 from forebay.api.v1alpha1.storequeue import Address, QueueReference
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Duration, Flag, Integer, PlainText, PrefixedStringMap, Size, Text, ZoneName
-from forebay.util.bucket_uris import BUCKET, is_azure_or_google
-from forebay.util.sizes import GIBIBYTE
+from forebay.common.bucket_uris import BUCKET, is_azure_or_google
+from forebay.common.sizes import GIBIBYTE
 
 RunName = Annotated[
     str,

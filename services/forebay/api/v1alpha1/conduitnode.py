@@ -34,7 +34,7 @@ from forebay.api.v1alpha1.service import (
 )
 from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceOptions, ServiceSpec, SourceRange, memory_set_by
 from forebay.api.values import Duration, Flag, Integer, Size, Text
-from forebay.util.sizes import GIBIBYTE, MEBIBYTE
+from forebay.common.sizes import GIBIBYTE, MEBIBYTE
 
 MAX_REPLICAS = 16
 """Maximum number of replicas of one ConduitNode, which form a full mesh."""

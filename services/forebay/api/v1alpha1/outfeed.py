@@ -24,7 +24,7 @@ from forebay.api.v1alpha1.service import (
 from forebay.api.v1alpha1.spill import PemSource
 from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceSpec, VolumeOptions
 from forebay.api.values import Duration, Flag, Integer, Size, Text
-from forebay.util.sizes import GIBIBYTE
+from forebay.common.sizes import GIBIBYTE
 
 OwnPathIdentity = Annotated[str, Text(r"^[0-9A-Za-z][0-9A-Za-z._-]*$", "a site name, e.g. news.example.com")]
 

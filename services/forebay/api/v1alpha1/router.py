@@ -22,7 +22,7 @@ from forebay.api.v1alpha1.service import (
 )
 from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceOptions, ServiceSpec, memory_set_by
 from forebay.api.values import Duration, Flag, Integer, Size, Text
-from forebay.util.sizes import GIBIBYTE, MEBIBYTE
+from forebay.common.sizes import GIBIBYTE, MEBIBYTE
 
 MAX_PEERS = 64
 """Maximum number of routers in one domain, which form a full mesh."""

@@ -13,7 +13,7 @@ from forebay.api.v1alpha1.object_storage import ObjectStorage
 from forebay.api.v1alpha1.status import Count, RunStatus, Status, Timestamp
 from forebay.api.v1alpha1.workload import PodOptions
 from forebay.api.values import Duration, Flag, Integer, Text
-from forebay.util.bucket_uris import BUCKET, FORMS
+from forebay.common.bucket_uris import BUCKET, FORMS
 
 LOCATION = Text(
     f"^{BUCKET}(/[0-9A-Za-z_=-][0-9A-Za-z._=-]*)*/?$",

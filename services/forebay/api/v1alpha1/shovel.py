@@ -13,8 +13,8 @@ from forebay.api.v1alpha1.storeexchange import AmqpName
 from forebay.api.v1alpha1.storequeue import Address, QueueReference
 from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceSpec, memory_set_by
 from forebay.api.values import Duration, Flag, Integer, Size, Text
-from forebay.util.qualified_names import DEFAULT_HOST, split
-from forebay.util.sizes import MEBIBYTE
+from forebay.common.qualified_names import DEFAULT_HOST, split
+from forebay.common.sizes import MEBIBYTE
 
 _THREAD = "[A-Za-z0-9_][A-Za-z0-9_.:/+-]*"
 ThreadName = Annotated[str, Text(f"^{_THREAD}$", "a thread name without a domain: letters, digits and _ . : / + -")]

@@ -6,11 +6,11 @@ from typing import Annotated, ClassVar, Literal
 
 from forebay.api.model import Model
 from forebay.api.rules import ClusterRule, DeterminedBy, ExactlyOne, FixedPresence, Rule, Transition
+from forebay.api.spill_usage import VOLUME_FACTOR
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, Resource, SecretReference, ServiceMetadata
 from forebay.api.v1alpha1.workload import PodOptions, VolumeOptions, memory_set_by
 from forebay.api.values import Duration, Flag, Size, Text
-from forebay.util.sizes import GIBIBYTE, MEBIBYTE
-from forebay.util.spill_usage import VOLUME_FACTOR
+from forebay.common.sizes import GIBIBYTE, MEBIBYTE
 
 HOST = rf"[^{BLANKS}@,/?#]+"
 HOSTS = f"{HOST}(,{HOST})*"

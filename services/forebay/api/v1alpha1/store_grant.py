@@ -9,7 +9,7 @@ from forebay.api.model import Items, Model
 from forebay.api.v1alpha1.metadata import NamespaceName
 from forebay.api.v1alpha1.storeexchange import RESERVED_PREFIX, VirtualHostName
 from forebay.api.values import Integer, UnreservedText
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 
 ALL = "*"
 MAX_GRANTS = 200

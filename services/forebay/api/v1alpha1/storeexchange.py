@@ -9,7 +9,7 @@ from forebay.api.model import Items, Model
 from forebay.api.rules import AllowedWhen, AtMostOne, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Resource, StoreReference
 from forebay.api.values import Flag, Text, TextMap, UnreservedText
-from forebay.util.qualified_names import DEFAULT_HOST, qualify
+from forebay.common.qualified_names import DEFAULT_HOST, qualify
 
 CONTROLS = r"\x00-\x1f\x7f"
 RESERVED_PREFIX = "amq."

@@ -8,7 +8,7 @@ from forebay.api.rules import Immutable, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource
 from forebay.api.v1alpha1.storeexchange import AmqpName, ShortText, UnreservedName, VirtualHostName
 from forebay.api.values import Flag, PlainText
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 
 MAX_ARGUMENTS_LENGTH = 8192
 # Text, because kubectl removes the null values of an object, and a headers binding gives them a meaning.

@@ -18,7 +18,7 @@ from forebay.api.v1alpha1.storequeue import (
     Redelivery,
 )
 from forebay.api.values import Duration, Flag, Integer, RegularExpression, Size
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 
 MIN_PRIORITY = -(2**31)
 

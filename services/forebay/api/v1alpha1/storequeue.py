@@ -22,7 +22,7 @@ from forebay.api.setting_values import MAX_NAME_BYTES, OrderingKey
 from forebay.api.v1alpha1.metadata import BLANKS, Resource, StoreReference
 from forebay.api.v1alpha1.storeexchange import ExchangeBinding, ShortText, UnreservedName, VirtualHostName
 from forebay.api.values import Duration, Flag, Integer, Size, Text
-from forebay.util.qualified_names import DEFAULT_HOST, qualify
+from forebay.common.qualified_names import DEFAULT_HOST, qualify
 
 ADDRESS_WORD = rf"[^{BLANKS}.*#]+"
 BINDING_WORD = rf"({ADDRESS_WORD}|\*|#)"

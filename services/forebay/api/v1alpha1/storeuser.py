@@ -11,7 +11,7 @@ from forebay.api.v1alpha1.metadata import Resource, SecretReference, StoreRefere
 from forebay.api.v1alpha1.peer_settings import PasswordSource
 from forebay.api.v1alpha1.storeexchange import CONTROLS, AmqpName, VirtualHostName
 from forebay.api.values import Flag, Integer, RegularExpression, SchemaText
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.qualified_names import DEFAULT_HOST
 
 Pattern = Annotated[str, RegularExpression()]
 

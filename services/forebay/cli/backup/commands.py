@@ -20,7 +20,7 @@ from forebay.cli.options import (
     local_store,
 )
 from forebay.cli.terminal import echo
-from forebay.util.termination import exit_on_sigterm
+from forebay.common.termination import exit_on_sigterm
 
 group = typer.Typer(no_args_is_help=True, help="Take a consistent, checksummed backup of a running Store or Outfeed.")
 

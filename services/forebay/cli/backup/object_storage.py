@@ -27,9 +27,9 @@ from forebay.cli.errors import CliError, InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.terminal import echo
-from forebay.runtime.errors import AbortedError
-from forebay.runtime.object_storage.errors import StorageError
-from forebay.runtime.object_storage.transfer import Upload
+from forebay.common.errors import AbortedError
+from forebay.common.object_storage.errors import StorageError
+from forebay.common.object_storage.transfer import Upload
 
 RESTART_DELAYS = (2.0, 8.0)
 """Seconds before each further attempt at an upload. The service needs a moment to end the abandoned backup."""

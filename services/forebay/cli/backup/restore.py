@@ -17,7 +17,7 @@ from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.terminal import echo
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 STANDARD_STREAM = Path("-")
 

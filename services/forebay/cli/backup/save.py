@@ -14,9 +14,9 @@ from forebay.cli.backup.restore import STANDARD_STREAM, print_result, verify_fil
 from forebay.cli.errors import CliError, InputError
 from forebay.cli.options import Output
 from forebay.client.backup import BackupClient
+from forebay.common.errors import UnimplementedError
 from forebay.msgstore import RealDisk
 from forebay.pb.backup.v1.backup_pb2 import BackupResponse
-from forebay.runtime.errors import UnimplementedError
 
 
 async def back_up(kind: str, file: Path, address: str, tls: Path | None, output: Output) -> None:

@@ -22,10 +22,10 @@ from forebay.cli.channel.standard_input import StandardInput
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.outfeed.article_formats import normalize_article
 from forebay.client import AddressedArticle, OfferSettings, OfferStream, Outcome, OutfeedClient
+from forebay.common.errors import ServiceError
+from forebay.common.plurals import Count
 from forebay.migration.inn.site_names import resource_name
-from forebay.runtime import ServiceError
 from forebay.runtime.signals import Signals
-from forebay.util.plurals import Count
 
 READ_BATCH = 100
 """Number of articles to read from the spool at once."""

@@ -13,8 +13,8 @@ from forebay.cli.channel.news_spool import NewsSpool
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.output import print_table
 from forebay.client import OutfeedClient
+from forebay.common.plurals import Count
 from forebay.migration.inn.site_names import resource_name
-from forebay.util.plurals import Count
 
 DROPPED = "innfeed-dropped."
 """Name prefix of the files in which INN's innfeed records the articles for which it had no peer.

@@ -13,8 +13,8 @@ import structlog
 
 from forebay.cli.errors import InputError
 from forebay.client.conduit import ConduitNodeSettings
+from forebay.common.extras import install_hint
 from forebay.protocols.conduit.errors import ConduitError
-from forebay.util.extras import install_hint
 
 if TYPE_CHECKING:
     from forebay.client.bridge import Bridge

@@ -15,10 +15,10 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json_line
 from forebay.cli.terminal import echo, echo_body
 from forebay.client.conduitservice import ConduitClient, NotFoundError
+from forebay.common.library_log import ENTRY
+from forebay.common.plurals import Count
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.unmatched import UNREAD
-from forebay.util.library_log import ENTRY
-from forebay.util.plurals import Count
 
 MODES = {ModeChoice.PUSH: pb.SUBSCRIPTION_MODE_PUSH, ModeChoice.PULL: pb.SUBSCRIPTION_MODE_PULL}
 SLOW = {SlowChoice.DROP: pb.SLOW_DROP, SlowChoice.HOLD: pb.SLOW_HOLD, SlowChoice.END: pb.SLOW_END}

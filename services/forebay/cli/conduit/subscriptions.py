@@ -10,8 +10,8 @@ from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.common.plurals import Count
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.util.plurals import Count
 
 OVERFLOWS = {OverflowChoice.BLOCK: pb.OVERFLOW_BLOCK, OverflowChoice.DROP_OLDEST: pb.OVERFLOW_DROP_OLDEST}
 MAX_BYTES = 1 << 40

@@ -11,10 +11,10 @@ from forebay.cli.options import Output
 from forebay.cli.output import enum_name, message_to_dict, print_json, print_json_line, print_table
 from forebay.cli.terminal import echo
 from forebay.client.conduitservice import ConduitClient
+from forebay.common.errors import ServiceError
+from forebay.common.plurals import Count
 from forebay.conduit.peer_labels import device_label
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import ServiceError
-from forebay.util.plurals import Count
 
 _CHANGE = pb.PeerEvent.DESCRIPTOR.fields_by_name["change"]
 _KIND = pb.Declaration.DESCRIPTOR.fields_by_name["kind"]

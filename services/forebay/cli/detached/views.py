@@ -7,8 +7,8 @@ from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo, echo_line
 from forebay.client import LifecycleClient
+from forebay.common.plurals import Count
 from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
-from forebay.util.plurals import Count
 
 
 async def list_detached(address: str, tls: Path | None, output: Output) -> None:

@@ -24,10 +24,10 @@ from forebay.cli.options import (
 )
 
 if TYPE_CHECKING:
+    from forebay.common.network.address import Address
     from forebay.hosting.default_broker import DefaultBroker
     from forebay.hosting.host_options import HostOptions
     from forebay.hosting.service_kind import ServiceKind
-    from forebay.runtime.network.address import Address
 
 BROKER_PANEL = "Without -f"
 FEED_PANEL = "Feeding an Outfeed"

@@ -11,11 +11,11 @@ import structlog
 from forebay.api.kinds import RESOURCE_KINDS
 from forebay.cli.hosting.summary import listener_addresses
 from forebay.cli.kubectl import objects
+from forebay.common.errors import AddressError
+from forebay.common.network.address import Address, parse_address
 from forebay.console.server import ConsoleServer
 from forebay.console.source import ConsoleError, Endpoint, Ref, Resource
 from forebay.hosting.host_options import HostOptions
-from forebay.runtime.errors import AddressError
-from forebay.runtime.network.address import Address, parse_address
 
 if TYPE_CHECKING:
     from forebay.hosting.archives import LocalArchives

@@ -6,7 +6,7 @@ from collections.abc import Coroutine
 from typing import Any
 
 from forebay.cli.errors import report_error
-from forebay.runtime import DrainTimeoutError
+from forebay.common.errors import DrainTimeoutError
 
 
 async def exit_on_drain_timeout(work: Coroutine[Any, Any, None]) -> None:

@@ -25,6 +25,9 @@ from forebay.cli.outfeed.local_feed import LocalFeed
 from forebay.cli.outfeed.offer import OfferReport
 from forebay.cli.outfeed.progress import Display, display
 from forebay.cli.output import print_json
+from forebay.common.errors import UnavailableError
+from forebay.common.network.address import Address
+from forebay.common.password_variable import PASSWORD
 from forebay.hosting.addresses import grpc_address
 from forebay.hosting.archives import run_archives
 from forebay.hosting.ports import check_store_ports
@@ -36,9 +39,7 @@ from forebay.hosting.selection import (
 )
 from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig, open_service_group
 from forebay.hosting.spill_compactions import LocalCompactions, run_compactions
-from forebay.runtime import UnavailableError, configure_logs
-from forebay.runtime.network.address import Address
-from forebay.util.password_variable import PASSWORD
+from forebay.runtime import configure_logs
 
 STOPPED = "the services were stopped"
 

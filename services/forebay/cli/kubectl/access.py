@@ -15,9 +15,9 @@ from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.common.errors import PermissionDeniedError
 from forebay.hosting.service_methods import REPLICATION, allowed_methods, service_methods
 from forebay.pb.store.v1 import store_pb2
-from forebay.runtime import PermissionDeniedError
 from forebay.runtime.security.access import Authorizer, Caller
 
 OPERATOR = "operator.forebay"

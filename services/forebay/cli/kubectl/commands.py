@@ -14,7 +14,7 @@ from forebay.cli.kubectl.options import AllNamespacesOption, ClientOption, Servi
 from forebay.cli.options import Output, OutputOption
 from forebay.cli.store.commands import AcceptDataLossOption
 from forebay.cli.store.commands import promote as promote_at
-from forebay.util.termination import exit_on_sigterm
+from forebay.common.termination import exit_on_sigterm
 
 
 @cluster_options

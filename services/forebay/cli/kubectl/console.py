@@ -16,11 +16,11 @@ from forebay.cli.kubectl.problems import distinct_conditions, pod_step, resource
 from forebay.cli.kubectl.service_connection import cancel_on_signal, prepare_connection
 from forebay.cli.kubectl.tree import Branch, trees
 from forebay.cli.terminal import echo
+from forebay.common.network.address import Address
 from forebay.console.server import ConsoleServer
 from forebay.console.source import SEPARATOR, ConsoleError, Endpoint, Pod, Problem, Ref, Resource
 from forebay.runtime import configure_logs
 from forebay.runtime.monitoring.status_page import Health
-from forebay.runtime.network.address import Address
 
 NEXT_STEP = "Next step:"
 

@@ -9,12 +9,12 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import NamedTuple
 
+from forebay.api.spill_usage import FILLING_REASON
 from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import TRUE, Object, parse_time
 from forebay.cli.kubectl.problems import NEXT_REASON, OPERATOR, Problem, problems
 from forebay.cli.kubectl.tree import Branch
-from forebay.util.spill_usage import FILLING_REASON
 
 ROLLOUT_REASONS = frozenset({"MirrorsMissing", "NotFollowing", "PodMissing", "ServiceUnreachable", "Starting"})
 """Condition reasons that a service reports while one of its pods restarts."""

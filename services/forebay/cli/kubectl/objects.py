@@ -6,9 +6,9 @@ from datetime import UTC, datetime, timedelta
 from functools import cached_property
 from typing import Any
 
+from forebay.api.jobs.stored_bytes import AFTER, BEFORE
 from forebay.api.kinds import RESOURCE_KINDS, SERVER_OWNERS
 from forebay.cli.kubectl.kubectl import Body
-from forebay.util.stored_bytes import AFTER, BEFORE
 
 TRUE, FALSE, UNKNOWN = "True", "False", "Unknown"
 MANAGED = "app.kubernetes.io/managed-by=forebay-operator"

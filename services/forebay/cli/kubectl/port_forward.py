@@ -14,8 +14,9 @@ from random import Random
 from typing import Any, Self
 
 from forebay.cli.kubectl.errors import ClusterError, KubectlError, parse_failure
-from forebay.runtime import Backoff, BackoffSettings, SystemClock
-from forebay.util.child_process import wait_or_kill
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.child_process import wait_or_kill
+from forebay.common.clock import SystemClock
 
 START_SECONDS = 30.0
 """Timeout for kubectl to reach the pod."""

@@ -18,8 +18,8 @@ from forebay.cli.kubectl.primaries import lease_holders
 from forebay.cli.kubectl.problems import pod_step
 from forebay.cli.kubectl.shared_store import choose_user, read_login, relayed, users_of_shared_store
 from forebay.client.secret import ADDRESS, PODS
-from forebay.runtime import PermissionDeniedError, UnavailableError
-from forebay.util.termination import SIGNAL_EXIT_BASE, TERMINATION_SIGNALS, always_cleaning_up
+from forebay.common.errors import PermissionDeniedError, UnavailableError
+from forebay.common.termination import SIGNAL_EXIT_BASE, TERMINATION_SIGNALS, always_cleaning_up
 
 
 @dataclass(frozen=True)

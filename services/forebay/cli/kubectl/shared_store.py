@@ -29,9 +29,9 @@ from forebay.cli.kubectl.kubectl import LOOPBACK, REQUEST_TIMEOUT, Body, Kubectl
 from forebay.cli.kubectl.objects import NAME, Object, Resource
 from forebay.cli.kubectl.temporary_pod import PART_OF, as_temporary, create, wait_until_ready
 from forebay.cli.store.login import logged_in
-from forebay.runtime import PermissionDeniedError, UnavailableError
-from forebay.util.qualified_names import DEFAULT_HOST
-from forebay.util.termination import always_cleaning_up
+from forebay.common.errors import PermissionDeniedError, UnavailableError
+from forebay.common.qualified_names import DEFAULT_HOST
+from forebay.common.termination import always_cleaning_up
 
 RELAY = "forebay-relay"
 READY_FILE = f"{TEMPORARY.path}/ready"

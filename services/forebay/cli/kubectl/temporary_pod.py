@@ -8,7 +8,7 @@ from forebay.cli.kubectl.errors import ForbiddenError, KubectlError
 from forebay.cli.kubectl.kubectl import Body, Kubectl
 from forebay.cli.kubectl.objects import TRUE, Pod
 from forebay.cli.terminal import echo
-from forebay.util.printable import printable_line
+from forebay.common.printable import printable_line
 
 POD_SECONDS = 300
 POD_TIMEOUT = f"--timeout={POD_SECONDS}s"

@@ -17,8 +17,8 @@ from forebay.cli.kubectl.tree import Branch, find_trees, trees
 from forebay.cli.options import Output
 from forebay.cli.output import PlainConsole, make_table, print_json, stdout
 from forebay.cli.terminal import echo
+from forebay.common.printable import printable_line
 from forebay.hosting.defaults import Risk, cluster_risks, summarize
-from forebay.util.printable import printable_line
 
 UNLIMITED_WIDTH = 10_000
 COLUMNS = ("resource", "ready", "reason", "age", "details")

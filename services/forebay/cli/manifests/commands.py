@@ -8,7 +8,7 @@ import typer
 from forebay.cli.manifests.examples import next_steps, select, write_examples
 from forebay.cli.options import DataOption, FilesOption, Output, OutputOption, TlsOption
 from forebay.cli.terminal import echo
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 ProtectOption = Annotated[
     bool,

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from forebay.cli.errors import InputError
-from forebay.util.examples import examples_root
+from forebay.common.examples import examples_root
 
 
 class Example(NamedTuple):

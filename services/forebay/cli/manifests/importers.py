@@ -11,16 +11,17 @@ from typing import Any
 import yaml
 
 from forebay.announcer.errors import ForwardersFileError
-from forebay.api.document import Loader
+from forebay.api.files.document import Loader
+from forebay.api.files.text_file import MAX_TEXT_BYTES, decode_text
 from forebay.api.manifests import read_object, read_objects
 from forebay.api.secrets import is_secret
 from forebay.api.serialization import dump_manifests
-from forebay.api.text_file import MAX_TEXT_BYTES, decode_text
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.common.plurals import Count
 from forebay.migration.directory import PRIVATE
 from forebay.migration.inn.migration import kind_of, migrate
 from forebay.migration.merging import Change, Merge, Note
@@ -31,7 +32,6 @@ from forebay.migration.rabbitmq.definitions import is_definitions
 from forebay.migration.rabbitmq.resources import DEFAULT_STORE
 from forebay.migration.retracker import lists_trackers, read_forwarders
 from forebay.outfeed.errors import MigrationError
-from forebay.util.plurals import Count
 
 Source = tuple[Path, str]
 """A file's path and content."""

@@ -10,6 +10,7 @@ from forebay.api.v1alpha1 import ConduitNode
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
+from forebay.common.plurals import Count
 from forebay.conduit.specs import multicast_warnings
 from forebay.hosting.admission_warnings import admission_warnings
 from forebay.hosting.defaults import cluster_risks
@@ -19,7 +20,6 @@ from forebay.runtime.config.changes import Identity
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.network.listeners import loopback_listeners
 from forebay.spill.resource import placeholder_url
-from forebay.util.plurals import Count
 
 
 def validate_files(files: Sequence[Path], output: Output) -> None:

@@ -15,12 +15,14 @@ from forebay.cli.store.login import chosen_host, connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo_line
 from forebay.client.store.client import Store
+from forebay.common.clock import SystemClock
+from forebay.common.errors import ServiceError
+from forebay.common.plurals import Count
 from forebay.migration.merging import Note
 from forebay.migration.mosquitto.counts import COLUMNS, Account
 from forebay.migration.mosquitto.database import MAGIC, Database, DatabaseError, parse_database
 from forebay.migration.mosquitto.migration import Migration, read_totals
-from forebay.runtime import ServiceError, SystemClock, configure_logs
-from forebay.util.plurals import Count
+from forebay.runtime import configure_logs
 
 FILE_NAME = "mosquitto.db"
 STORE_PROBE_SECONDS = 3.0

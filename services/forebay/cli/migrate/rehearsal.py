@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from forebay.api import read_files
-from forebay.api.manifest_files import find_documents
+from forebay.api.files.manifest_files import find_documents
 from forebay.cli.errors import InputError
 from forebay.migration.merging import Note, recorded_notes
 from forebay.testing.temporary_store import DEFAULT_SPEC, TemporaryStore

@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 from forebay.cli.output import print_listing
 from forebay.cli.terminal import echo, echo_line
+from forebay.common.plurals import Count
 from forebay.migration.counts import QueueCounts
 from forebay.migration.rabbitmq.dependencies import HASHED, Dependency
-from forebay.util.plurals import Count
 
 NAMED_QUEUES = 10
 

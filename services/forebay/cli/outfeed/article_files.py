@@ -11,7 +11,7 @@ from forebay.cli.options import ArticleForm
 from forebay.cli.outfeed.article_formats import ArticleFormatError, is_wire_form, split_articles
 from forebay.cli.terminal import echo
 from forebay.client.settings import OfferSettings
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
 
 READ_BATCH = 64
 """Maximum number of articles to read at once."""

@@ -13,7 +13,7 @@ from io import BufferedIOBase, BufferedReader, RawIOBase
 from typing import Any
 
 from forebay.cli.options import ArticleForm
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 TERMINATOR = b"\r\n.\r\n"
 MAX_COMPRESSION_LAYERS = 2

@@ -10,8 +10,8 @@ from forebay.cli.outfeed.article_files import paced
 from forebay.cli.outfeed.offer import OfferReport
 from forebay.cli.outfeed.progress import Display
 from forebay.client import OutfeedClient
+from forebay.common.clock import SystemClock
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime import SystemClock
 
 POLL_SECONDS = 0.2
 """Interval between peer status updates."""

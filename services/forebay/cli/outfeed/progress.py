@@ -12,8 +12,8 @@ from forebay.cli.outfeed.accounting import DeliverySummary, is_settled
 from forebay.cli.outfeed.peer_table import PeerTable
 from forebay.cli.output import stdout
 from forebay.cli.terminal import echo
+from forebay.common.plurals import Count
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.util.plurals import Count
 
 STARTUP_UPDATES = 10
 """Number of initial progress updates (five per second) during which `LineDisplay` prints no connection failures.

@@ -11,8 +11,8 @@ from forebay.cli.outfeed.peer_table import PeerTable
 from forebay.cli.output import enum_name, message_to_dict, print_json, print_table, stdout
 from forebay.cli.terminal import echo
 from forebay.client import OutfeedClient
+from forebay.common.plurals import Count
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.util.plurals import Count
 
 _REFUSED = pb.Refusal.DESCRIPTOR.fields_by_name["outcome"]
 _OUTCOME = pb.ExplainResponse.DESCRIPTOR.fields_by_name["outcome"]

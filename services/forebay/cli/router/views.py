@@ -8,8 +8,8 @@ from forebay.cli.options import Output
 from forebay.cli.output import enum_name, message_to_dict, print_json, print_json_line, print_table
 from forebay.cli.terminal import echo
 from forebay.client.router import Flag, RouterClient
+from forebay.common.plurals import Count
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.util.plurals import Count
 
 ALARM_COLUMNS = ("since", "severity", "alarm", "origin", "comment")
 _SEVERITY = pb.Alarm.DESCRIPTOR.fields_by_name["severity"]

@@ -6,7 +6,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.client.shovel import BACKLOG_UNKNOWN, ShovelClient
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 
 async def show_status(address: str, tls: Path | None, output: Output) -> None:

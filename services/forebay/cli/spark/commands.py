@@ -8,9 +8,9 @@ from typing import Annotated, Any
 
 import typer
 
+from forebay.api.jobs.spark_options import CONF
 from forebay.cli.options import AnyFilesOption, DataOption, Output, OutputOption, RedisOption
 from forebay.cli.spark.options import runs_job
-from forebay.util.spark_options import CONF
 
 group = typer.Typer(no_args_is_help=True)
 ShortOutputOption = Annotated[Output, typer.Option("-o", help="Output format.")]

@@ -11,9 +11,9 @@ from typing import Annotated, Any
 
 import typer
 
+from forebay.api.jobs.spark_options import COMMON_OPTIONS, JOB_OPTIONS, Kind, Option
 from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_STORE, local_store
-from forebay.util.spark_options import COMMON_OPTIONS, JOB_OPTIONS, Kind, Option
 
 Command = Callable[..., None]
 _TYPES: dict[Kind, type] = {Kind.FLAG: bool, Kind.INTEGER: int, Kind.COUNT: int, Kind.RATE: float}

@@ -7,7 +7,7 @@ from typing import Any
 
 from forebay.cli.output import print_table
 from forebay.cli.terminal import echo
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 MAX_TABLE_COLUMNS = 8
 TRANSPOSED_ROWS = 3

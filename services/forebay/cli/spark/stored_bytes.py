@@ -3,10 +3,10 @@
 from collections.abc import Mapping
 from typing import Any
 
+from forebay.api.jobs.stored_bytes import AFTER, BEFORE, stored_bytes_by_backlog, total_stored_bytes
 from forebay.cli.output import print_table
 from forebay.cli.spark.launcher import table_rows
 from forebay.cli.terminal import echo
-from forebay.util.stored_bytes import AFTER, BEFORE, stored_bytes_by_backlog, total_stored_bytes
 
 
 def print_compaction(result: Mapping[str, Any]) -> None:

@@ -11,8 +11,8 @@ from forebay.api.uids import UIDS_FILE, read_uids, resource_key
 from forebay.api.v1alpha1 import Spill
 from forebay.cli.errors import CliError, InputError
 from forebay.cli.spill.selection import select_spill
+from forebay.common.errors import FieldError
 from forebay.hosting.embedded_valkey import LOCK, owns_sockets
-from forebay.runtime.errors import FieldError
 from forebay.spill.resource import resolve_url
 
 Arguments = Sequence[str]

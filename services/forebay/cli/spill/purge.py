@@ -5,16 +5,16 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from forebay.api.text_file import read_text
+from forebay.api.files.text_file import read_text
 from forebay.cli.errors import InputError, UnreachableError
 from forebay.cli.options import Output
 from forebay.cli.output import print_json
 from forebay.cli.spill.location import check_url_file
 from forebay.cli.terminal import echo
+from forebay.common.plurals import Count
 from forebay.runtime import Secret
 from forebay.spill import Depth, Spill, SpillSettings, SpillUnavailableError, purge
 from forebay.spill.redis.address import with_options
-from forebay.util.plurals import Count
 
 PROGRESS_INTERVAL = 100
 """Number of Redis backlogs that are deleted between two progress messages."""

@@ -4,8 +4,8 @@ import asyncio
 import signal
 from pathlib import Path
 
+from forebay.common.security.certificates import CertificateDirectory
 from forebay.runtime.network.tls_proxy import TlsProxy
-from forebay.runtime.security.certificates import CertificateDirectory
 
 
 async def serve_tls(directory: Path, port: int, server_port: int) -> None:

@@ -13,9 +13,9 @@ from forebay.cli.terminal import echo_line
 from forebay.client import ConfigClient, ServiceError, UnavailableError
 from forebay.client.service_state import READY, UNKNOWN, UNREACHABLE, state_of
 from forebay.client.urls import without_login
+from forebay.common.private_sockets import private_address
 from forebay.hosting.local_services import read_record
 from forebay.pb.config.v1 import config_pb2 as pb
-from forebay.util.private_sockets import private_address
 
 TIMEOUT = 10.0
 DEFAULT_ADDRESSES = {

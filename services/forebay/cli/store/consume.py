@@ -14,7 +14,7 @@ from forebay.cli.store.settle_action import SettleAction
 from forebay.cli.terminal import echo_body
 from forebay.client import Delivery
 from forebay.client.store.consumer import Consumer
-from forebay.runtime import UnavailableError
+from forebay.common.errors import UnavailableError
 
 CONNECT_SECONDS = 30.0
 """Seconds that `forebay store consume --idle` waits at least for an unavailable Store before it fails."""

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Annotated, Any, cast
 import typer
 
 from forebay.cli.errors import InputError
-from forebay.util.password_variable import PASSWORD, USERNAME
-from forebay.util.qualified_names import DEFAULT_HOST
+from forebay.common.password_variable import PASSWORD, USERNAME
+from forebay.common.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:
     from forebay.client.store.client import Store
@@ -76,7 +76,7 @@ def _login_from_environment(address: str, tls: Path | None) -> dict[str, str]:
     name but no password, only the password is returned.
     """
     from forebay.client.urls import parse_destination, without_login
-    from forebay.runtime.security.certificates import CHAIN
+    from forebay.common.security.certificates import CHAIN
 
     given = parse_destination(address, has_tls=True)
     username, password = _variable(USERNAME), _variable(PASSWORD)
@@ -98,9 +98,9 @@ def _is_trusted(address: str) -> bool:
 
     from forebay.client.channels import parse_target
     from forebay.client.urls import is_tls_url
+    from forebay.common.network.address import parse_address
+    from forebay.common.network.proxy import grpc_proxy_options
     from forebay.pb.store.v1 import store_pb2, store_pb2_grpc
-    from forebay.runtime.network.address import parse_address
-    from forebay.runtime.network.proxy import grpc_proxy_options
 
     if is_tls_url(address):
         return False

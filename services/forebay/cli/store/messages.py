@@ -7,9 +7,9 @@ from typing import Any
 
 from forebay.cli.output import enum_name
 from forebay.client.store.tables import reason_name
+from forebay.common.printable import printable_line
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.failures import latest_failure
-from forebay.util.printable import printable_line
+from forebay.protocols.store.failures import latest_failure
 
 PREVIEW_LENGTH = 60
 """Maximum number of body characters in a table."""

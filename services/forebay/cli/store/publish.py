@@ -29,9 +29,9 @@ from forebay.client import (
     make_message,
 )
 from forebay.client.store.publish_window import MAX_MESSAGE_BYTES
+from forebay.common.plurals import Count
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.plurals import Count
-from forebay.util.qualified_names import qualify, split
 
 READ_BYTES = 256 * 1024
 BODY_REMEDY = "The arguments after the routing key are files. To publish text, write --body before it."

@@ -16,9 +16,9 @@ from forebay.client import NotStoredError, Selector
 from forebay.client.store.selection import RETRY_SECONDS, Progress
 from forebay.client.store.target import PublishTarget
 from forebay.client.store.trace_events import kind_name, reason_name
+from forebay.common.plurals import Count
+from forebay.common.printable import printable_line
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.plurals import Count
-from forebay.util.printable import printable_line
 
 
 @dataclass

@@ -22,10 +22,10 @@ from forebay.client.store.tables import (
     queue_origin,
     usage_rows,
 )
+from forebay.common.plurals import Count
+from forebay.common.printable import printable_line
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.plurals import Count
-from forebay.util.printable import printable_line
-from forebay.util.queue_depth import total_messages
+from forebay.protocols.store.queue_depth import total_messages
 
 _STATE = pb.QueueStatus.DESCRIPTOR.fields_by_name["state"]
 _GAUGES = ("ready", "unacked", "consumers")

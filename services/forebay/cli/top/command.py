@@ -35,8 +35,8 @@ def top(
     """
     from forebay.cli.async_runner import run_call
     from forebay.cli.top.run import TopOptions, show_top
+    from forebay.common.private_sockets import private_address
     from forebay.hosting.local_services import read_record
-    from forebay.util.private_sockets import private_address
 
     given = [private_address(address, data) for address in addresses or []]
     recorded = {private_address(address, data): name for address, name in read_record(data).items()}

@@ -12,12 +12,12 @@ from forebay.cli.status.report import TIMEOUT, describe, summarize
 from forebay.cli.store.login import connect
 from forebay.client import ConfigClient, ServiceError, Store
 from forebay.client.urls import without_login
+from forebay.common.closing import Closing
 from forebay.console.kinds import KINDS
 from forebay.console.model import Item
 from forebay.console.session import Session
 from forebay.console.source import Endpoint, Ref
 from forebay.pb.config.v1 import config_pb2 as pb
-from forebay.runtime.closing import Closing
 
 
 class Sampler(Closing):

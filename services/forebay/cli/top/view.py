@@ -7,11 +7,11 @@ from rich.console import Group, RenderableType
 
 from forebay.cli.output import make_table, message_to_dict
 from forebay.cli.top.sampler import Sampler
+from forebay.common.printable import printable_line
 from forebay.console.formats import format_number
 from forebay.console.kind import Kind
 from forebay.console.kinds import KINDS
 from forebay.console.model import Item, urgency
-from forebay.util.printable import printable_line
 
 BACKLOGS = ("unacked", "waiting", "queued", "held", "samples", "backlog")
 """Keys of the metrics that count waiting messages.

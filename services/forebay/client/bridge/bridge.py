@@ -16,11 +16,11 @@ import zenoh
 from forebay.client.bridge.key_mapper import KeyMapper
 from forebay.client.bridge.zenoh_session import ZenohSession
 from forebay.client.conduit import Node, Subscription
+from forebay.common.cancellation import clean_up
+from forebay.common.ending import hand_over
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.errors import SampleTooLargeError, WindowFullError
 from forebay.protocols.conduit.uri.pattern import Pattern
-from forebay.util.cancellation import clean_up
-from forebay.util.ending import hand_over
-from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

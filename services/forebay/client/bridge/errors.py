@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 
 
 class BridgeError(ForebayError):

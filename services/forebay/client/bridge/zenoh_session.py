@@ -12,10 +12,10 @@ import zenoh
 from zenoh.handlers import FifoChannel
 
 from forebay.client.bridge.errors import BridgeSettingError
-from forebay.runtime.backoff import Backoff, BackoffSettings
-from forebay.runtime.clock import SystemClock
-from forebay.util.cancellation import detach, undo_if_cancelled
-from forebay.util.library_log import LibraryLogger
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.cancellation import detach, undo_if_cancelled
+from forebay.common.clock import SystemClock
+from forebay.common.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence

@@ -6,9 +6,9 @@ import asyncio
 from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING
 
-from forebay.util.callbacks import awaited, is_own_cancellation
-from forebay.util.ending import log_unfinished
-from forebay.util.library_log import LibraryLogger
+from forebay.common.callbacks import awaited, is_own_cancellation
+from forebay.common.ending import log_unfinished
+from forebay.common.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from forebay.client.conduit.subscription import Callback, Subscription

@@ -6,9 +6,9 @@ The callbacks are `on_peer`, `on_declaration` and `on_loss`.
 import asyncio
 from collections import deque
 
-from forebay.util.callbacks import awaited, discard, is_own_cancellation, needs_await
-from forebay.util.ending import log_unfinished
-from forebay.util.library_log import LibraryLogger
+from forebay.common.callbacks import awaited, discard, is_own_cancellation, needs_await
+from forebay.common.ending import log_unfinished
+from forebay.common.library_log import LibraryLogger
 
 log = LibraryLogger(__name__)
 

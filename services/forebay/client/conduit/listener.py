@@ -6,11 +6,11 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from forebay.client.conduit.event_callbacks import EventCallbacks
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind
 from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.protocols.conduit.unmatched import DISCARD_REMEDY, DISCARDED, ThrottledWarning
-from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -19,6 +19,10 @@ from forebay.client.conduit.gatherer import Gatherer
 from forebay.client.conduit.listener import NodeListener
 from forebay.client.conduit.publisher import Publisher
 from forebay.client.conduit.subscription import Subscription
+from forebay.common.callbacks import awaited, needs_await
+from forebay.common.cancellation import clean_up
+from forebay.common.ending import is_successful, until
+from forebay.common.misuse import MisuseError
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
@@ -33,10 +37,6 @@ from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
-from forebay.util.callbacks import awaited, needs_await
-from forebay.util.cancellation import clean_up
-from forebay.util.ending import is_successful, until
-from forebay.util.misuse import MisuseError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -9,9 +9,9 @@ from math import inf
 from typing import TYPE_CHECKING, Self
 from weakref import finalize
 
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.protocols.conduit.unmatched import UNREAD, UNREAD_REMEDY
-from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from forebay.protocols.conduit.subscribers import Delivery

@@ -14,12 +14,15 @@ from forebay.client.errors import ClosedError
 from forebay.client.failures import is_outage, is_proxy_refusal
 from forebay.client.handshake import handshake
 from forebay.client.retrying import RETRYABLE_CODES, StreamRetry
+from forebay.common.backoff import BackoffSettings
+from forebay.common.clock import SystemClock
+from forebay.common.ending import EndSignal
+from forebay.common.errors import ServiceError
+from forebay.common.grpc.cancellation import cancellable, failed, raise_if_interrupted
+from forebay.common.grpc.status import from_rpc_error
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.runtime import BackoffSettings, ServiceError, SystemClock, from_rpc_error
-from forebay.runtime.grpc.cancellation import cancellable, failed, raise_if_interrupted
-from forebay.util.ending import EndSignal
-from forebay.util.library_log import LibraryLogger
 
 BACKOFF = BackoffSettings(0.2, 2.0)
 MAX_EVENTS = 1000

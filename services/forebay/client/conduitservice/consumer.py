@@ -22,12 +22,14 @@ from forebay.client.conduitservice.pods import Pods, stub_of
 from forebay.client.errors import ClosedError
 from forebay.client.handshake import handshake
 from forebay.client.retrying import StreamRetry
+from forebay.common.cancellation import clean_up
+from forebay.common.clock import SystemClock
+from forebay.common.errors import ServiceError
+from forebay.common.grpc.cancellation import cancel_requests, cancellable, failed, raise_if_interrupted
+from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.runtime import ServiceError, SystemClock, from_rpc_error
-from forebay.runtime.grpc.cancellation import cancel_requests, cancellable, failed, raise_if_interrupted
-from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
-from forebay.util.cancellation import clean_up
 
 T = TypeVar("T")
 

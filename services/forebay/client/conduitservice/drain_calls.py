@@ -8,8 +8,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
+from forebay.common.cancellation import detach
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.util.cancellation import detach
 
 MAX_SEPARATE_CALLS = 32
 """Maximum number of concurrent `deliver` calls that each make their own DrainPublisher gRPC call.

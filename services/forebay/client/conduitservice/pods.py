@@ -23,16 +23,16 @@ from grpc.aio import AioRpcError
 
 from forebay.client.channels import CurrentStub, open_channel
 from forebay.client.failures import explain
+from forebay.common.arguments import Directory
+from forebay.common.cancellation import clean_up
+from forebay.common.errors import ClosedError, NotFoundError, PermissionDeniedError, ServiceError, UnavailableError
+from forebay.common.grpc.cancellation import cancel_requests, cancellable
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.common.grpc.status import is_from_service
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.runtime import ClientChannel
-from forebay.runtime.arguments import Directory
-from forebay.runtime.errors import ClosedError, NotFoundError, PermissionDeniedError, ServiceError, UnavailableError
-from forebay.runtime.grpc.cancellation import cancel_requests, cancellable
-from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
-from forebay.runtime.grpc.status import is_from_service
-from forebay.util.cancellation import clean_up
-from forebay.util.library_log import LibraryLogger
 
 ANSWER_SECONDS = 5.0
 PROMPT_SECONDS = 0.25

@@ -7,7 +7,7 @@ work for minutes before the node sees the stream move.
 import asyncio
 from collections.abc import Awaitable, Callable
 
-from forebay.util.cancellation import detach
+from forebay.common.cancellation import detach
 
 REPORT_SECONDS = 2.0
 """Seconds that the application spends on its deliveries between two reports. An idle subscriber sends none."""

@@ -9,15 +9,15 @@ from grpc.aio import AioRpcError
 
 from forebay.client.conduitservice.attachment_stream import StreamLostCallback, is_lost
 from forebay.client.handshake import handshake
+from forebay.common.callbacks import awaited
+from forebay.common.ending import log_unfinished
+from forebay.common.grpc.cancellation import failed, raise_if_interrupted
+from forebay.common.grpc.heartbeats import HeartbeatWriter
+from forebay.common.grpc.status import from_rpc_error
+from forebay.common.library_log import LibraryLogger
+from forebay.common.misuse import refuse_text
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.runtime import from_rpc_error
-from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
-from forebay.runtime.grpc.heartbeats import HeartbeatWriter
-from forebay.util.callbacks import awaited
-from forebay.util.ending import log_unfinished
-from forebay.util.library_log import LibraryLogger
-from forebay.util.misuse import refuse_text
 
 Answer = Callable[[pb.PeerQuery], Awaitable[Iterable[tuple[str, bytes]]]]
 """A coroutine function that returns the replies to a query, as pairs of URI and payload."""

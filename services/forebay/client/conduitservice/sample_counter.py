@@ -4,8 +4,8 @@ The counts continue across reconnects. The node, in contrast, starts its own cou
 each client session. Pass only responses from the current session to the counter. This module does no I/O.
 """
 
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.util.library_log import LibraryLogger
 
 log = LibraryLogger(__name__)
 

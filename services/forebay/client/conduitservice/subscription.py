@@ -12,13 +12,13 @@ from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostC
 from forebay.client.conduitservice.progress_reporter import ProgressReporter
 from forebay.client.errors import ClosedError
 from forebay.client.failures import explain
+from forebay.common.cancellation import clean_up
+from forebay.common.grpc.cancellation import failed, is_cancelled, raise_if_interrupted
+from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.protocols.conduit.unmatched import UNREAD, UNREAD_REMEDY
-from forebay.runtime.grpc.cancellation import failed, is_cancelled, raise_if_interrupted
-from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
-from forebay.util.cancellation import clean_up
-from forebay.util.library_log import LibraryLogger
 
 SILENT_CHECKS, CHECK_SECONDS = 100, 0.1
 """Timeout for reading a broken Subscribe stream: the number of idle checks, and the seconds between them.

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from typing import Self
 
-from forebay.util.misuse import refuse_text
+from forebay.common.misuse import refuse_text
 
 
 class AddressedArticle(bytes):

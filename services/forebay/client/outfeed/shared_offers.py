@@ -10,9 +10,9 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 
 from forebay.client.running_loop import is_on_running_loop
+from forebay.common.cancellation import clean_up
+from forebay.common.errors import ForebayError
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime.errors import ForebayError
-from forebay.util.cancellation import clean_up
 
 OpenStream = Callable[[AsyncIterator[bytes]], AsyncIterator[pb.Verdict]]
 

@@ -6,10 +6,11 @@ from typing import Self
 from forebay.client.channels import open_channel
 from forebay.client.router.stream import RouterStream
 from forebay.client.secret import read_secret
+from forebay.common.arguments import Directory
+from forebay.common.clock import Clock, SystemClock
+from forebay.common.errors import AddressError
 from forebay.protocols.router.endpoint.host import BaseProcess
 from forebay.protocols.router.endpoint.settings import ProcessSettings
-from forebay.runtime import AddressError, Clock, SystemClock
-from forebay.runtime.arguments import Directory
 
 
 class Process(BaseProcess):

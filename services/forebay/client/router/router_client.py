@@ -4,9 +4,9 @@ from collections.abc import AsyncIterator
 
 from forebay.client.channels import service_errors
 from forebay.client.service_client import ServiceClient
+from forebay.common.grpc.limits import MESSAGE_LIMIT
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
-from forebay.runtime.grpc.limits import MESSAGE_LIMIT
 
 TIMEOUT = 30.0
 """Deadline of a unary call in seconds. Streams have no deadline."""

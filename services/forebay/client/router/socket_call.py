@@ -14,12 +14,13 @@ from google.protobuf.message import DecodeError
 from google.rpc import status_pb2  # type: ignore[import-untyped]
 from grpc.aio import AioRpcError, Metadata
 
+from forebay.common.grpc.cancellation import failed
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.limits import MESSAGE_LIMIT
+from forebay.common.grpc.status import DETAILS_KEY
+from forebay.common.network.address import Address, parse_address
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.frames import FrameConnection, FrameError, unix_address
-from forebay.runtime import Address, ClientChannel, parse_address
-from forebay.runtime.grpc.cancellation import failed
-from forebay.runtime.grpc.limits import MESSAGE_LIMIT
-from forebay.runtime.grpc.status import DETAILS_KEY
 
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 

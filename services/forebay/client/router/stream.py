@@ -28,14 +28,14 @@ from forebay.client.retrying import StreamRetry
 from forebay.client.router.pacing import Pacing, SentParcel
 from forebay.client.router.socket_call import SocketCall, connect, required_id
 from forebay.client.size_probe import probe_size
+from forebay.common.grpc.cancellation import cancellable, failed, raise_if_interrupted
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.protocols.router.endpoint.host import BaseProcess
 from forebay.protocols.router.liveness import HeartbeatTerms, transfer_seconds
 from forebay.protocols.router.skal import DROP_TOO_LARGE
-from forebay.runtime import ClientChannel
-from forebay.runtime.grpc.cancellation import cancellable, failed, raise_if_interrupted
-from forebay.util.library_log import LibraryLogger
 
 Call = grpc.aio.StreamStreamCall[Any, pb.AttachResponse] | SocketCall
 

@@ -18,11 +18,11 @@ from grpc.aio import AioRpcError
 
 from forebay.client.running_loop import abandon
 from forebay.client.store.successor_watch import Primary, SuccessorWatch
+from forebay.common.grpc.cancellation import failed
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.login_metadata import Metadata
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.protocols.referrals import ABOUT_POD, EPOCH, ITSELF, MIRRORS, ROLE, WATCHES
-from forebay.runtime import ClientChannel
-from forebay.runtime.grpc.cancellation import failed
-from forebay.runtime.grpc.login_metadata import Metadata
+from forebay.protocols.store.referrals import ABOUT_POD, EPOCH, ITSELF, MIRRORS, ROLE, WATCHES
 
 Stream = Callable[[StoreServiceStub], Awaitable[None]]
 """A coroutine function that opens a Publish or Consume gRPC stream on a Store stub, and runs it to its end."""

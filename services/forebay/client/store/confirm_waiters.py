@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 from forebay.client.errors import not_stored
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.held_messages import HELD_BACK
+from forebay.protocols.store.held_messages import HELD_BACK
 
 STORED_OUTCOMES = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
 

@@ -33,10 +33,11 @@ from forebay.client.store.long_jobs import LongJobGuard
 from forebay.client.store.primary_discovery import PrimaryRoute, Redirect, cut_off
 from forebay.client.store.settlement_sender import SettlementSender
 from forebay.client.store.worker_jobs import WorkerJobs
+from forebay.common.clock import Clock
+from forebay.common.grpc.status import from_rpc_error
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime import Clock, from_rpc_error
-from forebay.util.library_log import LibraryLogger
 
 Call = grpc.aio.StreamStreamCall[pb.ConsumeRequest, pb.ConsumeResponse]
 

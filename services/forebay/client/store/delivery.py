@@ -9,9 +9,9 @@ from forebay.client.errors import ClientError, SettledError
 from forebay.client.inbox import Inbox
 from forebay.client.store.error_texts import as_error
 from forebay.client.store.messages import MqttProperties, as_delay_ms, exchange_of, make_reply, read_mqtt_properties
+from forebay.common.arguments import Body, Seconds
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.arguments import Body, Seconds
-from forebay.util.library_log import LibraryLogger
 
 log = LibraryLogger(__name__)
 

@@ -1,6 +1,6 @@
 """A client's direct connection to a Store's primary pod, to which a mirror has referred it.
 
-`forebay.protocols.referrals` describes the steps.
+`forebay.protocols.store.referrals` describes the steps.
 """
 
 import asyncio
@@ -10,9 +10,9 @@ from typing import Any
 
 from grpc.aio import AioRpcError
 
-from forebay.protocols.referrals import ABOUT_POD, ITSELF, MIRROR, WATCH
-from forebay.runtime import ClientChannel
-from forebay.runtime.errors import ForebayError
+from forebay.common.errors import ForebayError
+from forebay.common.grpc.channel import ClientChannel
+from forebay.protocols.store.referrals import ABOUT_POD, ITSELF, MIRROR, WATCH
 
 
 class DirectLink:

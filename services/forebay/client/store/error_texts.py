@@ -6,7 +6,7 @@ from pathlib import Path
 from traceback import walk_tb
 from types import CodeType
 
-from forebay.protocols.failures import clip
+from forebay.protocols.store.failures import clip
 
 _PACKAGE_DIRECTORIES = frozenset({"site-packages", "dist-packages"})
 

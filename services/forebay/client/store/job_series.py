@@ -9,7 +9,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from forebay.client.store.delivery import Delivery
-from forebay.util.callbacks import is_unstarted_generator
+from forebay.common.callbacks import is_unstarted_generator
 
 if TYPE_CHECKING:
     from concurrent.futures import Future

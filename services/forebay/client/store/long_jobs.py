@@ -6,9 +6,9 @@ That happens with proxies such as nginx, which limit the total size of a stream'
 from math import isclose
 
 from forebay.client.failures import PROXY_SIZE_REMEDY
+from forebay.common.library_log import LibraryLogger
+from forebay.common.sizes import KIBIBYTE
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.library_log import LibraryLogger
-from forebay.util.sizes import KIBIBYTE
 
 FRAME_BYTES = 5
 """Bytes of framing that gRPC adds to each request."""

@@ -7,11 +7,11 @@ from itertools import chain, islice
 from typing import NamedTuple
 
 from forebay.client.chunks import chunks
+from forebay.common.arguments import MAX_UINT32, Body, Seconds, as_bytes, as_integer, as_name, as_seconds
+from forebay.common.misuse import MisuseError
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.arguments import MAX_UINT32, Body, Seconds, as_bytes, as_integer, as_name, as_seconds
-from forebay.util.delays import MAX_DELAY_SECONDS
-from forebay.util.misuse import MisuseError
-from forebay.util.qualified_names import qualify, split
+from forebay.protocols.store.delays import MAX_DELAY_SECONDS
 
 MAX_TTL_SECONDS = 2**53 // 1000
 TOPIC_EXCHANGE = "amq.topic"

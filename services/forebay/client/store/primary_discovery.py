@@ -14,12 +14,14 @@ from forebay.client.errors import ClosedError
 from forebay.client.running_loop import abandon, is_on_running_loop
 from forebay.client.store.call_guard import CallGuard, R, Stream
 from forebay.client.store.direct_link import DirectLink
+from forebay.common.errors import ForebayError
+from forebay.common.grpc import cancellation
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.status import from_rpc_error
+from forebay.common.network.address import parse_address
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.protocols.referrals import ACCEPTS, ADDRESS, NOT_PRIMARY, POD
-from forebay.runtime import ClientChannel, from_rpc_error, parse_address
-from forebay.runtime.errors import ForebayError
-from forebay.runtime.grpc import cancellation
+from forebay.protocols.store.referrals import ACCEPTS, ADDRESS, NOT_PRIMARY, POD
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
 PUBLISH, READ_RANGE = f"/{SERVICE}/Publish", f"/{SERVICE}/ReadRange"

@@ -14,8 +14,8 @@ from google.protobuf.message import DecodeError
 from forebay.client.errors import OversizedError, ProtocolError
 from forebay.client.settings import PublishSettings
 from forebay.client.store.messages import serialize
+from forebay.common.grpc import proto_wire
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc import proto_wire
 
 MESSAGES = pb.PublishRequest.DESCRIPTOR.fields_by_name["messages"].number
 MAX_MESSAGE_BYTES = 64 << 20

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 import grpc
 
-from forebay.runtime import ClientChannel
+from forebay.common.grpc.channel import ClientChannel
 
 INTERVAL_SECONDS = 0.5
 REDIAL_SECONDS = 5.0

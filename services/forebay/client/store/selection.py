@@ -16,13 +16,13 @@ from forebay.client.store.replays import is_dead_letter, replayed_message
 from forebay.client.store.selector import Selector, to_proto
 from forebay.client.store.target import PublishTarget
 from forebay.client.store.topology import TIMEOUT, TopologyCalls
+from forebay.common.arguments import MAX_UINT64, as_integer, as_name
+from forebay.common.cancellation import shielded
+from forebay.common.errors import ArgumentError, UnavailableError
+from forebay.common.plurals import Count
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime.arguments import MAX_UINT64, as_integer, as_name
-from forebay.runtime.errors import ArgumentError, UnavailableError
-from forebay.util.cancellation import shielded
-from forebay.util.plurals import Count
-from forebay.util.qualified_names import DEFAULT_HOST
 
 REPLAY_MESSAGES = 256
 """Number of messages that a replay publishes before it deletes them."""

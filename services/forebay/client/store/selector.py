@@ -3,9 +3,9 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from forebay.common.arguments import MAX_UINT64, as_integer, as_name
+from forebay.common.errors import ArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.arguments import MAX_UINT64, as_integer, as_name
-from forebay.runtime.errors import ArgumentError
 
 REASONS = {
     "rejected": pb.DEATH_REASON_REJECTED,

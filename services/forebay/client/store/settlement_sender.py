@@ -11,8 +11,8 @@ from weakref import WeakSet
 from forebay.client.settings import ConsumeSettings
 from forebay.client.store.delivery import SettlementBuffer
 from forebay.client.store.settlement_pacer import SettlementPacer
+from forebay.common.clock import Clock
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import Clock
 
 REPORT_SECONDS = 0.25
 """Interval in seconds at which a busy consumer asks the Store which acknowledgements are durable.

@@ -1,6 +1,6 @@
 """Detects a Store's failover by asking its mirror pods whether the primary pod has been replaced.
 
-The module `forebay.protocols.referrals` describes the protocol.
+The module `forebay.protocols.store.referrals` describes the protocol.
 """
 
 import asyncio
@@ -12,11 +12,11 @@ from typing import Any, NamedTuple
 
 from grpc.aio import AioRpcError
 
-from forebay.protocols.referrals import ABOUT_POD, EPOCH, MIRROR, REPLACED, WATCH, for_any_caller
-from forebay.runtime import ClientChannel
-from forebay.runtime.errors import ForebayError
-from forebay.runtime.grpc.heartbeats import HEARTBEATS
-from forebay.runtime.grpc.login_metadata import Metadata
+from forebay.common.errors import ForebayError
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.heartbeats import HEARTBEATS
+from forebay.common.grpc.login_metadata import Metadata
+from forebay.protocols.store.referrals import ABOUT_POD, EPOCH, MIRROR, REPLACED, WATCH, for_any_caller
 
 FIRST_DELAY_SECONDS = 1.0
 """Seconds that a client waits before it starts watching for a failover of the Store's primary.

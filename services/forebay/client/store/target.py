@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from forebay.client.store.messages import TOPIC_EXCHANGE
+from forebay.common.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 
 class Route(NamedTuple):

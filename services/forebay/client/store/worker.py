@@ -30,12 +30,12 @@ from forebay.client.store.handler_threads import HandlerThreads
 from forebay.client.store.job_deadlines import JobDeadlines
 from forebay.client.store.job_executor import JOB_CALLS
 from forebay.client.store.job_series import JobSeries
+from forebay.common.callbacks import awaited, discard, refuse_generator
+from forebay.common.cancellation import without_repeated_cancellation
+from forebay.common.ending import EndSignal
+from forebay.common.grpc.cancellation import is_cancelled
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc.cancellation import is_cancelled
-from forebay.util.callbacks import awaited, discard, refuse_generator
-from forebay.util.cancellation import without_repeated_cancellation
-from forebay.util.ending import EndSignal
-from forebay.util.library_log import LibraryLogger
 
 Handler = Callable[[Delivery], object]
 """A function, async or not, that a worker calls to process one delivery."""

@@ -10,8 +10,8 @@ from forebay.client.store.delivery_buffer import DeliveryBuffer
 from forebay.client.store.jobs import JobTracker
 from forebay.client.store.redialing import REDIAL_SECONDS, redial
 from forebay.client.store.settlement_sender import SettlementSender
+from forebay.common.grpc.channel import ClientChannel
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import ClientChannel
 
 
 class WorkerJobs:

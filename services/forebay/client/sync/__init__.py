@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 from forebay.client.sync.outfeed import SyncOutfeedClient
 from forebay.client.sync.store import SyncConsumer, SyncDelivery, SyncStore
 from forebay.client.sync.worker import SyncWorker
-from forebay.util.lazy_exports import lazy_exports
+from forebay.common.lazy_exports import lazy_exports
 
 if TYPE_CHECKING:
     from forebay.client.sync.announcer import SyncAnnouncerClient

@@ -19,11 +19,11 @@ from forebay.client.errors import ClientError, ClosedError
 from forebay.client.inbox import Inbox
 from forebay.client.running_loop import running_loop
 from forebay.client.secret import read_secret
-from forebay.runtime import DeadlineExceededError
-from forebay.runtime.arguments import Directory, Seconds, as_seconds, as_tls_directory
-from forebay.runtime.closing import Closing
-from forebay.runtime.grpc.process_checks import check_native_threads, check_not_forked
-from forebay.util.ending import is_successful
+from forebay.common.arguments import Directory, Seconds, as_seconds, as_tls_directory
+from forebay.common.closing import Closing
+from forebay.common.ending import is_successful
+from forebay.common.errors import DeadlineExceededError
+from forebay.common.grpc.process_checks import check_native_threads, check_not_forked
 
 T = TypeVar("T")
 

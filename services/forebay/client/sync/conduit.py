@@ -24,8 +24,8 @@ from forebay.client.sync.end_future import EndFuture
 from forebay.client.sync.method_help import documented_like
 from forebay.client.sync.unreachable_publishers import UnreachablePublishers
 from forebay.client.sync.wrapping import Receiver, SyncHandle, blocking, listing, opening, refuse_async, without_exit
+from forebay.common.arguments import Directory, Seconds, as_seconds
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.arguments import Directory, Seconds, as_seconds
 
 
 class SyncPublisher(SyncHandle[Publisher]):

@@ -19,14 +19,14 @@ from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient
 from forebay.client.sync.callback_thread import CallbackThread
 from forebay.client.sync.end_future import EndFuture
 from forebay.client.sync.wrapping import SyncHandle, awaitable, blocking, refuse_async, self_timed, without_exit
+from forebay.common.arguments import Directory, Seconds
+from forebay.common.callbacks import refuse_awaitable
+from forebay.common.cancellation import detach, shielded
+from forebay.common.closing import Closing
+from forebay.common.errors import AddressError
 from forebay.protocols.router.address import check_name
 from forebay.protocols.router.endpoint.handler_errors import OnError
 from forebay.protocols.router.endpoint.handlers import BlockingHandler
-from forebay.runtime import AddressError
-from forebay.runtime.arguments import Directory, Seconds
-from forebay.runtime.closing import Closing
-from forebay.util.callbacks import refuse_awaitable
-from forebay.util.cancellation import detach, shielded
 
 _OPEN_PROCESSES: set[SyncProcess] = set()
 _SEND_ERRORS = """

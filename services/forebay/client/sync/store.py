@@ -27,10 +27,10 @@ from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient
 from forebay.client.sync.blocking_publish import BlockingPublish
 from forebay.client.sync.worker import SyncWorker
 from forebay.client.urls import is_tls_url, parse_destination, without_login
+from forebay.common.arguments import Body, Directory, Seconds, as_seconds
+from forebay.common.errors import DeadlineExceededError, ForebayError
+from forebay.common.grpc.login_metadata import login_metadata
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.arguments import Body, Directory, Seconds, as_seconds
-from forebay.runtime.errors import DeadlineExceededError, ForebayError
-from forebay.runtime.grpc.login_metadata import login_metadata
 
 _OPEN_CONSUMERS: set[SyncConsumer] = set()
 

@@ -12,12 +12,12 @@ from functools import partial
 from forebay.client.conduitservice import Publisher
 from forebay.client.errors import ClientError
 from forebay.client.sync.background import LOOP
+from forebay.common.cancellation import detach
+from forebay.common.ending import HANDOVER_SECONDS
+from forebay.common.errors import ForebayError
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
-from forebay.runtime.errors import ForebayError
-from forebay.util.cancellation import detach
-from forebay.util.ending import HANDOVER_SECONDS
-from forebay.util.library_log import LibraryLogger
 
 REMEDY = "keep the publisher, and use `deliver` or `drained`"
 

@@ -15,8 +15,8 @@ from forebay.client.store.worker import Worker
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
 from forebay.client.sync.end_future import EndFuture
 from forebay.client.sync.program_end import ProgramEnd
-from forebay.util.ending import HANDOVER_SECONDS, hand_over, log_unfinished, until
-from forebay.util.library_log import LibraryLogger
+from forebay.common.ending import HANDOVER_SECONDS, hand_over, log_unfinished, until
+from forebay.common.library_log import LibraryLogger
 
 PAUSE_SECONDS = 0.5
 """Seconds for which background workers pause while the program exits, after its last thread has ended.

@@ -12,8 +12,8 @@ from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import is_async
 from forebay.client.sync.background import LOOP, SyncClient
 from forebay.client.sync.method_help import describe
-from forebay.runtime.arguments import Seconds, as_seconds
-from forebay.util.cancellation import detach
+from forebay.common.arguments import Seconds, as_seconds
+from forebay.common.cancellation import detach
 
 T = TypeVar("T")
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from forebay.common.errors import AlreadyExistsError, ResourceExhaustedError, UnavailableError
 from forebay.conduit.durable.block_cache import BlockCache
 from forebay.conduit.durable.formats import SubscriptionId, retained_owner
 from forebay.conduit.durable.recovery import recover
@@ -22,20 +23,19 @@ from forebay.protocols.conduit.conduits.waiters import Waiters
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.uri.syntax import check_uri
-from forebay.runtime.errors import AlreadyExistsError, ResourceExhaustedError, UnavailableError
 from forebay.spill import SpillError
 from forebay.spill.pump import RETRY_DELAY, SHUTDOWN_TIMEOUT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from forebay.common.clock import Clock
     from forebay.conduit.durable.formats import SubscriptionState
     from forebay.conduit.durable.recovery import Recovered
     from forebay.conduit.durable.table_writer import TableWriter
     from forebay.conduit.losses import LossReport
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
-    from forebay.runtime.clock import Clock
     from forebay.runtime.tasks import Supervisor
     from forebay.spill import Spill
 

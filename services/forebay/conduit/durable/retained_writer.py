@@ -11,8 +11,8 @@ from forebay.spill import Row
 from forebay.spill.batch_rows import UNORDERED
 
 if TYPE_CHECKING:
+    from forebay.common.clock import Clock
     from forebay.protocols.conduit.declarations.sample_history import RetainedSamples
-    from forebay.runtime.clock import Clock
     from forebay.spill import Timetable
 
 BATCH_BYTES = 4 << 20

@@ -14,7 +14,7 @@ from forebay.spill import SpillError, SpillFullError
 from forebay.spill.pump import RETRY_DELAY
 
 if TYPE_CHECKING:
-    from forebay.runtime.clock import Clock
+    from forebay.common.clock import Clock
     from forebay.spill import Timetable
 
 log = structlog.stdlib.get_logger(__name__)

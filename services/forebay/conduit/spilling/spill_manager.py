@@ -15,8 +15,8 @@ from forebay.spill.pump import SpillPump
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
 
+    from forebay.common.clock import Clock
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
-    from forebay.runtime.clock import Clock
     from forebay.spill import Spill
 
 log = structlog.stdlib.get_logger(__name__)

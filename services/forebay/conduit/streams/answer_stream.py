@@ -9,11 +9,11 @@ from contextlib import suppress
 from itertools import count
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import NotFoundError
 from forebay.conduit.errors import stopping
 from forebay.conduit.streams.attachments import Quota
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.errors import SampleTooLargeError, UnknownDeclarationError
-from forebay.runtime.errors import NotFoundError
 from forebay.runtime.grpc.response_size import (
     split,
 )

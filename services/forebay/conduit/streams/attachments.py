@@ -8,7 +8,7 @@ from enum import Enum
 from itertools import count
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
-from forebay.runtime.errors import NotFoundError, ResourceExhaustedError
+from forebay.common.errors import NotFoundError, ResourceExhaustedError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

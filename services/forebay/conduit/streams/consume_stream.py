@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import FailedPreconditionError, UnavailableError
 from forebay.conduit.errors import RETRY_SECONDS, stopping
 from forebay.conduit.streams.subscribe_stream import ENVELOPE_BYTES
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, UnavailableError
 from forebay.runtime.grpc.response_size import batches, exceeds_receive_limit, receive_limit
 from forebay.spill import SpillAnswerError, SpillError
 

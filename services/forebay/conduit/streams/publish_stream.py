@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from forebay.common.cancellation import detach
 from forebay.conduit.errors import stopping, translate_errors
 from forebay.conduit.streams.outcomes import BatchOutcome, OutcomeBuffer
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.runtime.grpc.response_size import split
-from forebay.util.cancellation import detach
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator

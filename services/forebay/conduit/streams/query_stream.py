@@ -7,9 +7,9 @@ import time
 from collections import deque
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import ResourceExhaustedError, invalid_field
 from forebay.conduit.errors import stopping
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import ResourceExhaustedError, invalid_field
 from forebay.runtime.grpc.response_size import (
     split,
 )

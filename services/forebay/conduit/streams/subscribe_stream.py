@@ -5,11 +5,11 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from forebay.common.errors import NotFoundError, ResourceExhaustedError
 from forebay.conduit.discards import overflow_remedy
 from forebay.conduit.errors import stopping
 from forebay.conduit.streams.subscriber_queue import Slow
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import NotFoundError, ResourceExhaustedError
 from forebay.runtime.grpc.response_size import (
     exceeds_receive_limit,
     receive_limit,

@@ -3,13 +3,13 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from forebay.api.jobs.stored_bytes import stored_bytes_by_backlog, total_stored_bytes
+from forebay.common.plurals import Count
 from forebay.console.kind import Kind
 from forebay.console.model import Edge, Item, Snapshot
 from forebay.console.source import Ref, Resource
 from forebay.console.widgets import Badge, Cell, Number, Table
 from forebay.runtime.monitoring.status_page import Health
-from forebay.util.plurals import Count
-from forebay.util.stored_bytes import stored_bytes_by_backlog, total_stored_bytes
 
 HEALTH = {
     **dict.fromkeys(("Succeeded", "Running", "Starting"), Health.OK),

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from forebay.client.conduitservice.client import ConduitClient
+from forebay.common.errors import ServiceError
 from forebay.conduit.peer_labels import device_label
 from forebay.console.formats import enum_label, format_time
 from forebay.console.forms import BODY, ENCODING, Field
@@ -14,7 +15,6 @@ from forebay.console.source import ConsoleError, Ref
 from forebay.console.widgets import MAX_ROWS, Cell, Code, Number, Table
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.errors import SamplesLostError
-from forebay.runtime.errors import ServiceError
 from forebay.runtime.monitoring.status_page import Health
 
 URI = Field("uri", "URI", "For example /plant/press/force.", required=True)

@@ -14,6 +14,7 @@ from forebay.client.store.tables import (
     is_resource,
     queue_origin,
 )
+from forebay.common.qualified_names import DEFAULT_HOST, qualify, split
 from forebay.console.formats import enum_label, format_time
 from forebay.console.kind import Action, Call, Kind
 from forebay.console.kinds.exchanges import list_bindings
@@ -37,9 +38,8 @@ from forebay.console.model import Item
 from forebay.console.source import Ref
 from forebay.console.widgets import Badge, Cell, Code, Number, Table, counter_facts
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.store.queue_depth import total_messages
 from forebay.runtime.monitoring.status_page import Health
-from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
-from forebay.util.queue_depth import total_messages
 
 HEALTH = {pb.QUEUE_STATE_RUNNING: Health.OK, pb.QUEUE_STATE_CRASHED: Health.FAILED}
 

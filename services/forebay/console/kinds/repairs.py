@@ -4,6 +4,7 @@ import json
 
 from forebay.client.store.client import Store
 from forebay.client.store.tables import CONNECTION_COLUMNS, connection_row
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.console.forms import Field, input_text
 from forebay.console.kind import Action, Call
 from forebay.console.kinds.messages import queue_name
@@ -11,7 +12,6 @@ from forebay.console.source import ConsoleError, Ref
 from forebay.console.urls import item_url
 from forebay.console.widgets import Cell, Facts, Link
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.qualified_names import DEFAULT_HOST
 
 EXCHANGE = Field("exchange", "Exchange", "HOST::NAME outside the virtual host /.", required=True)
 DESTINATION = Field("destination", "Destination", required=True)

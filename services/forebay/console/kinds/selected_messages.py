@@ -9,6 +9,8 @@ from forebay.client.store.client import Store
 from forebay.client.store.selection import Progress
 from forebay.client.store.target import PublishTarget
 from forebay.client.store.trace_events import kind_name, reason_name
+from forebay.common.errors import ForebayError
+from forebay.common.plurals import Count
 from forebay.console.formats import format_time
 from forebay.console.forms import Field
 from forebay.console.kind import Action, Call, Caution
@@ -18,8 +20,6 @@ from forebay.console.kinds.selector_fields import SELECTOR_FIELDS, read_selector
 from forebay.console.source import ConsoleError
 from forebay.console.widgets import Cell, Table
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ForebayError
-from forebay.util.plurals import Count
 
 TRACE_SECONDS = 3.0
 MAX_EVENTS = 500

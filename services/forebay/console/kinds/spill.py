@@ -5,6 +5,7 @@ The console does not connect to Redis. It shows the problems that the Spill's se
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from forebay.api.spill_usage import combined_usage
 from forebay.console.kind import Kind
 from forebay.console.metrics import Metric
 from forebay.console.model import Item, Snapshot
@@ -12,7 +13,6 @@ from forebay.console.source import SEPARATOR, Ref, Resource
 from forebay.console.widgets import Cell, Number, Table, badge_of, link_to
 from forebay.runtime.monitoring.status_page import Health
 from forebay.runtime.service import LISTED_BACKLOGS
-from forebay.util.spill_usage import combined_usage
 
 
 def users(spill: Ref, items: Iterable[Item]) -> list[Item]:

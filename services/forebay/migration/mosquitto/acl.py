@@ -5,9 +5,9 @@ from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
 from forebay.api.v1alpha1.storeuser import MAX_FILTERS, MQTT_FILTER
+from forebay.common.command_errors import InputError
 from forebay.migration.mosquitto.files import Notes, Setting
-from forebay.util.command_errors import InputError
-from forebay.util.topics import BRIDGE_STATES, is_plain_name
+from forebay.protocols.store.topics import BRIDGE_STATES, is_plain_name
 
 USERNAME = "{username}"
 FIELDS = {"read": ("subscribe",), "write": ("publish",), "readwrite": ("publish", "subscribe"), "deny": ("deny",)}

@@ -4,9 +4,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from forebay.common.command_errors import InputError
 from forebay.migration.mosquitto.files import Files, Notes, Setting, settings_of
 from forebay.migration.mosquitto.restrictions import refuse_restrictions
-from forebay.util.command_errors import InputError
 
 Settings = dict[str, Setting]
 

@@ -6,12 +6,12 @@ from typing import Any
 
 from forebay.api.password_file import parse_password_file
 from forebay.api.v1alpha1 import API_VERSION
+from forebay.common.command_errors import InputError
 from forebay.migration.mosquitto.acl import Acl
 from forebay.migration.mosquitto.configuration import Listener, read_configuration
 from forebay.migration.mosquitto.files import Files, Notes, Setting, is_configuration, settings_of
 from forebay.migration.mosquitto.limits import session_limits, store_limits, stricter_limits
 from forebay.migration.mosquitto.listeners import bind_address, check_reach, has_logins, is_local, select_listeners
-from forebay.util.command_errors import InputError
 
 Manifest = dict[str, Any]
 

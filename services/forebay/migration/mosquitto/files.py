@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path, PureWindowsPath
 from typing import NamedTuple
 
-from forebay.util.command_errors import InputError
+from forebay.common.command_errors import InputError
 
 Notes = list[tuple[str, str, str]]
 """A list of (place, setting, reason) for everything that was not converted exactly."""

@@ -5,14 +5,14 @@ from collections.abc import Collection
 from typing import Any
 
 from forebay.api.v1alpha1 import BacklogOverflow, MqttSettings
+from forebay.common.plurals import Count
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.migration.mosquitto.configuration import Listener, Settings
 from forebay.migration.mosquitto.files import Notes, Setting
 from forebay.store.access.authenticator import FREE_GUESSES, GUESS_SECONDS
 from forebay.store.mqtt.wire.fields import MAX_PROPERTIES_BYTES
 from forebay.store.mqtt.wire.packets import MAX_CLIENT_ID_BYTES, MAX_CONTROL_BYTES
 from forebay.store.mqtt.wire.topics import MAX_BYTES, MAX_LEVELS
-from forebay.util.plurals import Count
-from forebay.util.qualified_names import DEFAULT_HOST
 
 HOURS = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
 HEADER_BYTES = 1024

@@ -6,10 +6,10 @@ anyway could give some client more access than it had in Mosquitto.
 
 from ipaddress import ip_address
 
+from forebay.common.command_errors import InputError
+from forebay.common.network.address import Address
 from forebay.migration.mosquitto.configuration import Listener
 from forebay.migration.mosquitto.files import Notes
-from forebay.runtime.network.address import Address
-from forebay.util.command_errors import InputError
 
 LOOPBACK = "127.0.0.1"
 

@@ -3,13 +3,13 @@
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from forebay.client.store.client import Store
+from forebay.common.clock import Clock
 from forebay.migration.destination import MAX_CONTENT_BYTES, TEMPORARY_ERRORS, TOO_LARGE
 from forebay.migration.mosquitto import batches
 from forebay.migration.mosquitto.counts import Account, StateCounts
 from forebay.migration.mosquitto.database import Database, Session
 from forebay.migration.outages import OutageReporter
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
 
 RETRY_SECONDS = 1.0
 

@@ -3,8 +3,8 @@
 import re
 from collections.abc import Iterable
 
+from forebay.common.command_errors import InputError
 from forebay.migration.mosquitto.files import Setting
-from forebay.util.command_errors import InputError
 
 _PLUGIN = "put its logins into a password_file, and its topic rules into an acl_file"
 _CIPHERS = "a Store offers Python's default ciphers"

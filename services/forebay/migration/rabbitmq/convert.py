@@ -1,5 +1,7 @@
 """Converts RabbitMQ's exported definitions (definitions.json) to the manifests of a Store and its resources."""
 
+from forebay.common.command_errors import InputError
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.migration.rabbitmq.definitions import (
     Binding,
     Declaration,
@@ -12,8 +14,6 @@ from forebay.migration.rabbitmq.policies import QUORUM_DELIVERY_LIMIT, convert_p
 from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject, make_manifest
 from forebay.migration.rabbitmq.topology import TopologyConverter
 from forebay.migration.rabbitmq.users import convert_users
-from forebay.util.command_errors import InputError
-from forebay.util.qualified_names import DEFAULT_HOST
 
 HOST_LIMITS = {"max-connections": "maxConnections", "max-queues": "maxQueues"}
 QUORUM_DEFAULTS = {"quorumDeliveryLimit": QUORUM_DELIVERY_LIMIT, "quorumPriorities": True}

@@ -5,10 +5,10 @@ from dataclasses import dataclass, field
 from hashlib import sha256
 
 from forebay.api.v1alpha1 import ExchangeType
+from forebay.common.qualified_names import qualify
 from forebay.migration.rabbitmq.definitions import BUILT_IN_EXCHANGES, RESERVED, Binding, Declaration
 from forebay.migration.rabbitmq.management import SourceQueue
 from forebay.migration.rabbitmq.routes import Routes
-from forebay.util.qualified_names import qualify
 
 RETURNED = "forebay.returned."
 MAX_NAME_BYTES = 255

@@ -6,8 +6,8 @@ from typing import Annotated, Any, Literal
 
 from pydantic import BaseModel, BeforeValidator, ConfigDict, Field, ValidationError
 
+from forebay.common.command_errors import InputError
 from forebay.migration.rabbitmq.versions import ASSUMED, Version
-from forebay.util.command_errors import InputError
 
 REMEDY = "Export the file again with `rabbitmqctl export_definitions FILE`."
 BUILT_IN_EXCHANGES = ("", "amq.direct", "amq.fanout", "amq.topic", "amq.headers", "amq.match")

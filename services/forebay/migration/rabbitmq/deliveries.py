@@ -6,13 +6,13 @@ AMQP clients decode headers to Python values, from which the original types and 
 from struct import Struct
 from typing import NamedTuple
 
+from forebay.common.grpc.proto_wire import field_header
+from forebay.common.qualified_names import qualify
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc.proto_wire import field_header
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.fields import LONG, Reader
 from forebay.store.amqp_codec.frames import BODY, CONTENT, HEADER, METHOD, Method
 from forebay.store.amqp_codec.properties import Properties
-from forebay.util.qualified_names import qualify
 
 COUNT_HEADERS = ("x-delivery-count", "x-acquired-count")
 """The headers in which a quorum queue reports how often a message has been delivered.

@@ -7,9 +7,9 @@ from collections import defaultdict
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from forebay.common.qualified_names import qualify
 from forebay.migration.rabbitmq.definitions import Binding, Declaration
 from forebay.migration.rabbitmq.management import SourceQueue
-from forebay.util.qualified_names import qualify
 
 REPLIES = "replies"
 BROADCASTS = "broadcasts"

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import SplitResult, unquote, urlsplit
 
-from forebay.util.command_errors import InputError
-from forebay.util.password_variable import PASSWORD
+from forebay.common.command_errors import InputError
+from forebay.common.password_variable import PASSWORD
 
 AMQP_PORTS = {"amqp": 5672, "amqps": 5671}
 

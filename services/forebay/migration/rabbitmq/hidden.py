@@ -1,10 +1,10 @@
 """Counts the messages that a migration's source broker holds outside of its queues, and that cannot be moved."""
 
+from forebay.common.qualified_names import qualify
 from forebay.migration.counts import QueueCounts
 from forebay.migration.rabbitmq.management import ManagementApi
 from forebay.migration.rabbitmq.survey import Survey
 from forebay.store.queueing.publishing.topology import DELAYED as DELAYED_QUEUE
-from forebay.util.qualified_names import qualify
 
 NOT_DUE = "they are delayed, and may be for any virtual host: use --follow until they are due"
 SET_ASIDE = "they are dead letters that were set aside: use `forebay store resend` or `purge`"

@@ -9,6 +9,8 @@ import math
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
+from forebay.common.command_errors import UnreachableError
+from forebay.common.qualified_names import split
 from forebay.migration.counts import QueueCounts
 from forebay.migration.destination import TEMPORARY_ERRORS
 from forebay.migration.outages import OutageReporter
@@ -19,8 +21,6 @@ from forebay.migration.rabbitmq.provider import Provider
 from forebay.migration.rabbitmq.queue_mover import RETRY_SECONDS, QueueMover, Shared
 from forebay.migration.rabbitmq.survey import Survey
 from forebay.migration.rabbitmq.targets import Target, TargetQueue
-from forebay.util.command_errors import UnreachableError
-from forebay.util.qualified_names import split
 
 T = TypeVar("T")
 

@@ -6,14 +6,14 @@ from itertools import combinations
 
 from forebay.api.queue_settings import DELAYED_RETRY_KEYS, POLICY_SETTINGS, Settings, delayed_retry, to_fields
 from forebay.api.v1alpha1 import PolicyTarget, StorePolicy
+from forebay.common.command_errors import InputError
+from forebay.common.errors import FieldError
 from forebay.migration.rabbitmq.applicable import candidates, covers, lowest
 from forebay.migration.rabbitmq.definitions import Declaration, Definitions, Policy, whole_numbers
 from forebay.migration.rabbitmq.patterns import split_lookahead
 from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject
 from forebay.migration.rabbitmq.versions import VERSION_DEPENDENT_KEYS, Version
-from forebay.runtime.errors import FieldError
 from forebay.store.policies import matching
-from forebay.util.command_errors import InputError
 
 QUEUE_TARGETS = {"classic": PolicyTarget.CLASSIC_QUEUES, "quorum": PolicyTarget.QUORUM_QUEUES}
 ALTERNATE = "alternate-exchange"

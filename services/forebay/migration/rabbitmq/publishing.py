@@ -8,6 +8,7 @@ from itertools import count
 
 import amqp
 
+from forebay.common.command_errors import CliError
 from forebay.migration.rabbitmq.connection import BrokerConnection, QueueError
 from forebay.migration.rabbitmq.declarations import Declarations
 from forebay.migration.rabbitmq.endpoint import Endpoint, Listener
@@ -15,7 +16,6 @@ from forebay.migration.rabbitmq.refusals import DECLARE_DURABLE, DECLARE_IT, TRA
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import BODY, HEADER, METHOD, Method, content_frames, decode_method, method_frame
-from forebay.util.command_errors import CliError
 
 _ANSWERS = {LONG.pack(method) for method in (Method.BASIC_ACK, Method.BASIC_NACK, Method.BASIC_RETURN)}
 

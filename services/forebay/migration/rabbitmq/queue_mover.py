@@ -12,6 +12,9 @@ from pathlib import Path
 
 from google.protobuf.message import DecodeError
 
+from forebay.common.clock import Clock
+from forebay.common.command_errors import UnreachableError
+from forebay.common.errors import NotFoundError, ServiceError
 from forebay.migration.counts import QueueCounts
 from forebay.migration.destination import Outcome, Writer
 from forebay.migration.duplicates import identify, record_duplicates
@@ -23,9 +26,6 @@ from forebay.migration.rabbitmq.management import SourceQueue
 from forebay.migration.rabbitmq.pool import ConnectionPool
 from forebay.migration.saved_messages import SavedMessages
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import Clock
-from forebay.runtime.errors import NotFoundError, ServiceError
-from forebay.util.command_errors import UnreachableError
 
 MAX_REJECTED = 1000
 """Number of a queue's messages that the target may reject permanently before the move of that queue is abandoned."""

@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import API_VERSION
+from forebay.common.command_errors import InputError
+from forebay.common.qualified_names import DEFAULT_HOST, qualify
 from forebay.migration.rabbitmq.definitions import whole_numbers
-from forebay.util.command_errors import InputError
-from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 Manifest = dict[str, Any]
 DEFAULT_STORE = "main"

@@ -21,6 +21,9 @@ from collections.abc import Callable, Collection, Container, Iterable, Iterator
 from contextlib import suppress
 from typing import TypeVar
 
+from forebay.common.command_errors import CliError, UnreachableError
+from forebay.common.errors import FailedPreconditionError
+from forebay.common.qualified_names import qualify
 from forebay.migration.destination import Outcome, Writer
 from forebay.migration.rabbitmq.connection import Depth, QueueError
 from forebay.migration.rabbitmq.declarations import (
@@ -39,10 +42,7 @@ from forebay.migration.rabbitmq.room import Room
 from forebay.migration.rabbitmq.survey import Survey
 from forebay.migration.rabbitmq.targets import TargetQueue
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.amqp_codec.properties import Properties, exchange_of
-from forebay.util.command_errors import CliError, UnreachableError
-from forebay.util.qualified_names import qualify
 
 T = TypeVar("T")
 

@@ -3,9 +3,9 @@
 from collections import defaultdict
 from collections.abc import Iterator
 
+from forebay.common.qualified_names import qualify
 from forebay.migration.rabbitmq.definitions import Binding, Definitions
 from forebay.migration.rabbitmq.management import SourceQueue
-from forebay.util.qualified_names import qualify
 
 
 class Routes:

@@ -5,6 +5,8 @@ from collections.abc import Container, Mapping, Sequence
 from fnmatch import fnmatchcase
 from typing import NamedTuple
 
+from forebay.common.command_errors import InputError
+from forebay.common.qualified_names import split
 from forebay.migration.counts import QueueCounts
 from forebay.migration.rabbitmq import plan
 from forebay.migration.rabbitmq.connection import QueueError, SourceConnection
@@ -14,8 +16,6 @@ from forebay.migration.rabbitmq.management import ManagementApi, SourceQueue
 from forebay.migration.rabbitmq.pool import ConnectionPool
 from forebay.migration.rabbitmq.routes import Routes
 from forebay.migration.rabbitmq.targets import TargetQueue
-from forebay.util.command_errors import InputError
-from forebay.util.qualified_names import split
 
 
 class Selection(NamedTuple):

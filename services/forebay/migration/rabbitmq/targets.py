@@ -6,13 +6,13 @@ from typing import NamedTuple, Protocol
 
 from forebay.api.quantities import parse_duration
 from forebay.client.store.client import Store
+from forebay.common.errors import NotFoundError, PermissionDeniedError, ServiceError
+from forebay.common.qualified_names import qualify
 from forebay.migration.destination import TEMPORARY_ERRORS, QueueWriter, Writer
 from forebay.migration.rabbitmq.connection import QueueError
 from forebay.migration.rabbitmq.declarations import Declarations
 from forebay.migration.rabbitmq.management import Retention, SourceQueue
-from forebay.runtime.errors import NotFoundError, PermissionDeniedError, ServiceError
-from forebay.util.qualified_names import qualify
-from forebay.util.queue_depth import total_messages
+from forebay.protocols.store.queue_depth import total_messages
 
 
 class TargetQueue(NamedTuple):

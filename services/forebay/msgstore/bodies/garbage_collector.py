@@ -5,6 +5,7 @@ from collections.abc import Iterable, Sequence
 from threading import Event, Thread
 from time import sleep
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies.index import Address, make_address
 from forebay.msgstore.bodies.message_file import MessageFile
 from forebay.msgstore.bodies.shared_state import SharedState
@@ -14,7 +15,6 @@ from forebay.msgstore.errors import StoreFailedError
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, Codec
 from forebay.msgstore.reserve import NO_SPACE, Reserve
 from forebay.msgstore.scan import ScannedRecord, Scanner
-from forebay.util.library_log import LibraryLogger
 
 YIELD_SECONDS = 50e-6
 """Seconds that the garbage collector sleeps after each block of a file.

@@ -2,9 +2,9 @@
 
 import errno
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.record import FILE_HEAD_SIZE
-from forebay.util.library_log import LibraryLogger
 
 log = LibraryLogger(__name__)
 

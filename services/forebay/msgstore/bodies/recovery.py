@@ -8,6 +8,7 @@ from functools import partial
 from itertools import repeat
 from time import perf_counter
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies import snapshot
 from forebay.msgstore.bodies.garbage_collector import yield_gil
 from forebay.msgstore.bodies.index import OFFSET_BITS, OFFSET_MASK, FileUsage, IndexEntry, Location, make_address
@@ -28,7 +29,6 @@ from forebay.msgstore.record import (
 from forebay.msgstore.recovery_report import RecoveryReport
 from forebay.msgstore.scan import Damage, ScannedRecord, Scanner, guess_marker
 from forebay.runtime.python_gc import collection_paused
-from forebay.util.library_log import LibraryLogger
 
 _make_entry: Callable[[tuple[bytes, int, int, int]], IndexEntry] = partial(tuple.__new__, IndexEntry)
 """Creates an `IndexEntry` from a tuple, twice as fast as `IndexEntry._make`. Recovery calls it for every message."""

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from forebay.util.sizes import MEBIBYTE
+from forebay.common.sizes import MEBIBYTE
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from operator import itemgetter
 from threading import Lock
 from typing import TypeVar
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies.flying_writes import FlyingWrite, FlyingWrites
 from forebay.msgstore.bodies.index import (
     OFFSET_BITS,
@@ -24,7 +25,6 @@ from forebay.msgstore.disk import File
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE
 from forebay.msgstore.scan import ScannedRecord
 from forebay.msgstore.stats import StoreStats
-from forebay.util.library_log import LibraryLogger
 
 CHUNK = 256
 """Number of messages after which bulk updates and scans release the message store's lock.

@@ -25,11 +25,11 @@ from typing import NamedTuple
 
 from google_crc32c import value
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies.index import FileUsage, IndexEntry
 from forebay.msgstore.bodies.slab_index import SHARDS, Columns, SlabIndex, Table
 from forebay.msgstore.disk import Disk, Readable
 from forebay.msgstore.errors import SnapshotError
-from forebay.util.library_log import LibraryLogger
 
 VERSION = 1
 MAGIC = b"FOREBAYX"

@@ -4,6 +4,7 @@ from collections.abc import Callable, Generator, Iterable, Sequence
 from contextlib import closing
 from typing import cast
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies import snapshot
 from forebay.msgstore.bodies.deferred import DeferredBodies
 from forebay.msgstore.bodies.flying_writes import FlyingWrite, Put
@@ -24,7 +25,6 @@ from forebay.msgstore.errors import MessageTooLargeError, StoreFailedError
 from forebay.msgstore.record import ID_SIZE, MAX_BODY
 from forebay.msgstore.reserve import Reserve
 from forebay.msgstore.stats import StoreStats
-from forebay.util.library_log import LibraryLogger
 
 PERSISTENT = "persistent"
 TRANSIENT = "transient"

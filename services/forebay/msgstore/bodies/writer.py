@@ -7,6 +7,7 @@ from threading import Condition, Lock
 from time import perf_counter
 from typing import NamedTuple
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies.flying_writes import FlyingWrite
 from forebay.msgstore.bodies.index import Location, make_address
 from forebay.msgstore.bodies.message_file import MessageFile
@@ -18,7 +19,6 @@ from forebay.msgstore.errors import DiskFullError, MessageStoreError, StoreFaile
 from forebay.msgstore.record import HEAD_SIZE, Codec, FileHead, encode_file_head
 from forebay.msgstore.reserve import NO_SPACE as NO_SPACE
 from forebay.msgstore.reserve import Reserve
-from forebay.util.library_log import LibraryLogger
 
 NO_DESCRIPTOR = frozenset({errno.EMFILE, errno.ENFILE})
 

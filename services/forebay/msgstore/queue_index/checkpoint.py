@@ -4,6 +4,7 @@ from collections.abc import Generator, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from threading import Lock
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.disk import File
 from forebay.msgstore.disk_health import DiskHealth
 from forebay.msgstore.errors import StoreFailedError
@@ -16,7 +17,6 @@ from forebay.msgstore.queue_index.segment import Segment, SegmentSave, segment_s
 from forebay.msgstore.queue_index.verifier import SegmentVerifier
 from forebay.msgstore.reserve import NO_SPACE, Reserve
 from forebay.msgstore.stats import QueueIndexStats
-from forebay.util.library_log import LibraryLogger
 
 MAX_COMPACTION_BYTES = 32 << 20
 """Limit on the bytes that one checkpoint copies to compact segment files.

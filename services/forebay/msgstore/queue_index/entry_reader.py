@@ -8,6 +8,7 @@ from threading import Lock
 
 from google_crc32c import extend
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.disk import File, Readable
 from forebay.msgstore.queue_index.entry_batch import EntryBatch, to_batches
 from forebay.msgstore.queue_index.files import IndexDirectory, Kind
@@ -16,7 +17,6 @@ from forebay.msgstore.queue_index.segment import Segment, SegmentTable, segment_
 from forebay.msgstore.record import CHECKSUM_START, HEAD_SIZE, RECORD, Codec
 from forebay.msgstore.scan import UNREADABLE, Scanner
 from forebay.msgstore.stats import QueueIndexStats
-from forebay.util.library_log import LibraryLogger
 
 READ_AT_ONCE = 2048
 """Number of messages that `EntryReader.references` reads at a time while it scans a whole queue index."""

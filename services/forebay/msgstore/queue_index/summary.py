@@ -20,12 +20,12 @@ from contextlib import closing, suppress
 from struct import Struct
 from typing import NamedTuple
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.errors import FormatError
 from forebay.msgstore.queue_index.column import PackedColumn
 from forebay.msgstore.queue_index.files import IndexDirectory, Kind
 from forebay.msgstore.record import FILE_HEAD_SIZE, Codec, FileHead, decode_file_head, encode_file_head
 from forebay.msgstore.scan import Scanner
-from forebay.util.library_log import LibraryLogger
 
 NAME = "index.summary"
 MAGIC = b"FOREBAYU"

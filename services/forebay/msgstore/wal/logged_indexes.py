@@ -5,6 +5,7 @@ from math import inf
 from threading import Lock
 from time import monotonic
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies.store import MessageStore
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault
@@ -17,7 +18,6 @@ from forebay.msgstore.wal.log import WriteAheadLog
 from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.msgstore.wal.records import ERASURE, Section
 from forebay.runtime.python_gc import collection_paused
-from forebay.util.library_log import LibraryLogger
 
 SUMMARY_SECONDS = 10.0
 """Seconds into a shutdown after which queue indexes close without writing their summary file.

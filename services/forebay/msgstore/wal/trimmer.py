@@ -9,6 +9,7 @@ from contextlib import suppress
 from functools import partial
 from threading import Event
 
+from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies.flying_writes import Put
 from forebay.msgstore.bodies.store import MessageStore
 from forebay.msgstore.disk import Disk
@@ -25,7 +26,6 @@ from forebay.msgstore.wal.log import LogFile, WriteAheadLog
 from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.msgstore.wal.logged_indexes import LoggedIndexes
 from forebay.runtime.tasks import finished, in_thread
-from forebay.util.library_log import LibraryLogger
 
 MAX_FILE_BYTES = 32 << 20
 VOLUME_DIVISOR = 32

@@ -11,6 +11,9 @@ from typing import Any, cast
 
 import structlog
 
+from forebay.common.clock import SystemClock
+from forebay.common.network.address import Address
+from forebay.common.plurals import Count
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.access import FeederSession, ListenerAccess, feeder_address
 from forebay.outfeed.incoming.feeders import FeederStats, FeederTable, RejectedIds
@@ -19,12 +22,9 @@ from forebay.outfeed.incoming.intake import Intake
 from forebay.outfeed.incoming.nntp_input import CommandReader
 from forebay.outfeed.incoming.nntp_server import MessageIdClaims, NntpServer, ReplyBatch
 from forebay.outfeed.tcp_ack import acknowledge_now
-from forebay.runtime.clock import SystemClock
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
 from forebay.runtime.network.acceptor import TOO_MANY_CONNECTIONS, Acceptor, attach, bind_in_thread, peer_name
-from forebay.runtime.network.address import Address
-from forebay.util.plurals import Count
 
 MAX_PENDING_BYTES = 4 << 20
 """A connection stops reading when this many bytes of its articles wait to be accepted or rejected."""

@@ -4,12 +4,12 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import NamedTuple
 
+from forebay.common.plurals import Count
 from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import HashShare
 from forebay.outfeed.incoming.path_header import count_hops, relays, sites
 from forebay.outfeed.incoming.traits import ALL, ArticleTraits, wanted
 from forebay.outfeed.incoming.wildmat import Match, Wildmat, compile_wildmat
-from forebay.util.plurals import Count
 
 _MAX_REPORTED_GROUPS = 5
 

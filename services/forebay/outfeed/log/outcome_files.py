@@ -8,9 +8,9 @@ from contextlib import closing
 from dataclasses import dataclass
 from itertools import count
 
+from forebay.common.clock import Clock, wall_ms
 from forebay.msgstore.disk import Disk, File, settle
 from forebay.outfeed.log.disk_files import read_file, truncate_file
-from forebay.runtime.clock import Clock, wall_ms
 
 DIRECTORY = "outcomes"
 PART = ".part"

@@ -16,10 +16,10 @@ from typing import NamedTuple
 
 import structlog
 
+from forebay.common.clock import Clock, wall_ms
 from forebay.msgstore.disk import Disk
 from forebay.outfeed.log.outcome_files import OutcomeFiles, OutcomeLogSettings
 from forebay.outfeed.token import Token
-from forebay.runtime.clock import Clock, wall_ms
 
 log = structlog.stdlib.get_logger(__name__)
 

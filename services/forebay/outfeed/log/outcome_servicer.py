@@ -8,13 +8,13 @@ from pathlib import Path
 
 import grpc
 
+from forebay.common.errors import FieldViolation, InvalidArgumentError, NotFoundError
 from forebay.outfeed.log.outcome_files import COMPLETE, DIRECTORY
 from forebay.pb.outfeed.v1 import outcome_log_pb2 as pb
 from forebay.pb.outfeed.v1.outcome_log_pb2_grpc import (
     OutcomeLogServiceServicer,
     add_OutcomeLogServiceServicer_to_server,
 )
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, NotFoundError
 from forebay.runtime.grpc.handlers import Context
 
 DAMAGED = ".damaged"

@@ -6,11 +6,11 @@ from datetime import UTC, datetime
 
 from aiohttp import web
 
+from forebay.common.clock import Clock
 from forebay.outfeed.incoming.feeders import FeederStats
 from forebay.outfeed.pages.status_data import Json, feeder_stats, peer_stats
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.peering.peer_counters import BUCKETS
-from forebay.runtime.clock import Clock
 from forebay.runtime.monitoring.status_page import Badge, Health, Table, render_status_page
 
 PATH = "/status"

@@ -10,6 +10,8 @@ from typing import Protocol
 
 import structlog
 
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.clock import Clock
 from forebay.outfeed.peering.connection_scaler import ConnectionScaler, GrowthSettings
 from forebay.outfeed.peering.poison import DisconnectTracker
 from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
@@ -17,8 +19,6 @@ from forebay.outfeed.sending.connection import Connection, ConnectionSettings
 from forebay.outfeed.sending.feed import Bodies, FeedConnection, OnLoaded, Outcome
 from forebay.outfeed.sending.handshake import Login
 from forebay.outfeed.token import Token
-from forebay.runtime.backoff import Backoff, BackoffSettings
-from forebay.runtime.clock import Clock
 
 log = structlog.stdlib.get_logger(__name__)
 _VALID_OUTCOMES = frozenset({Outcome.ACCEPTED, Outcome.REFUSED, Outcome.REJECTED, Outcome.DEFERRED})

@@ -4,11 +4,11 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from forebay.common.errors import FieldViolation, InvalidArgumentError, UnavailableError
 from forebay.outfeed.peering.drop_reasons import PURGED
 from forebay.outfeed.peering.peer import Peer
 from forebay.outfeed.token import Token, read_token
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
 from forebay.spill import DeadLetter, SpillError
 
 PAGE = 1000

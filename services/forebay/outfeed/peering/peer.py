@@ -4,6 +4,8 @@ import asyncio
 from contextlib import suppress
 from functools import partial
 
+from forebay.common.backoff import BackoffSettings
+from forebay.common.clock import Clock
 from forebay.outfeed.peering.backlog import Backlog
 from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.flow import PeerContext
@@ -15,8 +17,6 @@ from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.poison import PoisonDetector
 from forebay.outfeed.peering.spool_supervisor import SpoolSupervisor
 from forebay.outfeed.token import HEADER_BYTES
-from forebay.runtime.backoff import BackoffSettings
-from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import EntryLayout, Spill, SpillError, SpillFullError
 

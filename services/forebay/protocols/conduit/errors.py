@@ -13,7 +13,7 @@ ConduitError
 └── UnknownPeerError         there is no session with the peer
 """
 
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 
 class ConduitError(Exception):

@@ -3,7 +3,7 @@
 import time
 from math import inf
 
-from forebay.util.library_log import LibraryLogger
+from forebay.common.library_log import LibraryLogger
 
 WARNING_INTERVAL = 60.0
 REMEDY = "if they must be stored, use deliver(samples, durable=True), `pub --durable`, or a Shovel's `durable: true`"

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from forebay.runtime.errors import ForebayError
+from forebay.common.errors import ForebayError
 
 
 class CoreError(ForebayError):

@@ -7,10 +7,10 @@ from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError
 
+from forebay.common.grpc.proto_wire import VARINT, field_header, field_headers, tag, varint
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.errors import FieldTypeError, MessageTooLargeError
 from forebay.protocols.router.flags import MAY_DECLINE, PROMPT_RECEIPT, RETRANSMITTED, Flag
-from forebay.runtime.grpc.proto_wire import VARINT, field_header, field_headers, tag, varint
 
 FieldValue = int | float | str | bytes | bool
 """The types of a message field. Integers are signed and 64 bits wide."""

@@ -6,10 +6,10 @@ It writes the bytes directly, which takes a fraction of the time that the genera
 from collections.abc import Sequence
 from functools import lru_cache
 
+from forebay.common.grpc.proto_wire import VARINT, field_headers, repeated, tag, varints
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import REQUEST
 from forebay.protocols.router.message import Header
-from forebay.runtime.grpc.proto_wire import VARINT, field_headers, repeated, tag, varints
 
 _ID_TAG = tag(pb.Delivery.ID_FIELD_NUMBER, VARINT)
 _MESSAGE = pb.Delivery.MESSAGE_FIELD_NUMBER

@@ -3,13 +3,13 @@
 import asyncio
 from collections.abc import Sequence
 
+from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.host import BaseProcess
 from forebay.protocols.router.endpoint.settings import ProcessSettings
 from forebay.router.attachment import Attachment
 from forebay.router.gateway.subscriber import MAX_PREFETCH
 from forebay.router.processes import ProcessTable
-from forebay.runtime.clock import Clock
 
 SETTINGS = ProcessSettings(shutdown_timeout=2.0, prefetch=MAX_PREFETCH)
 """The settings of the client processes that the router runs internally on behalf of gRPC callers.

@@ -3,11 +3,7 @@
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 
-from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.endpoint.errors import DroppedError, RegistrationError
-from forebay.protocols.router.errors import CoreError
-from forebay.protocols.router.skal import DROP_NO_MEMBERS, DROP_NO_NETWORK, DROP_NO_RECIPIENT
-from forebay.runtime.errors import (
+from forebay.common.errors import (
     AbortedError,
     AlreadyExistsError,
     InvalidArgumentError,
@@ -18,6 +14,10 @@ from forebay.runtime.errors import (
     UnavailableError,
     invalid_field,
 )
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.endpoint.errors import DroppedError, RegistrationError
+from forebay.protocols.router.errors import CoreError
+from forebay.protocols.router.skal import DROP_NO_MEMBERS, DROP_NO_NETWORK, DROP_NO_RECIPIENT
 
 _DROP_ERRORS: dict[str, type[ServiceError]] = {
     DROP_NO_RECIPIENT: NotFoundError,

@@ -11,6 +11,9 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import partial
 
+from forebay.common.cancellation import shielded
+from forebay.common.ending import hand_over, until
+from forebay.common.errors import PermissionDeniedError, ServiceError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
 from forebay.protocols.router.endpoint.errors import ThreadEndedError
@@ -28,9 +31,6 @@ from forebay.router.links.neighbors import NeighborTable
 from forebay.router.outlet import Outlet
 from forebay.router.processes import ProcessTable
 from forebay.router.switch import Switch
-from forebay.runtime.errors import PermissionDeniedError, ServiceError
-from forebay.util.cancellation import shielded
-from forebay.util.ending import hand_over, until
 
 DEFAULT_NAME = "rpc"
 IDLE_SECONDS = 60.0

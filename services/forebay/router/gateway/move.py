@@ -24,6 +24,7 @@ import math
 from collections.abc import Callable, Container, Hashable, Iterable
 from typing import NamedTuple
 
+from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
@@ -34,7 +35,6 @@ from forebay.protocols.router.message import Message
 from forebay.protocols.router.skal import DROP_DISCONNECTED
 from forebay.router.gateway.left_messages import LeftMessages, stream_of
 from forebay.router.gateway.unacknowledged import UnacknowledgedDeliveries
-from forebay.runtime.clock import Clock
 
 LAST_SECONDS = 0.5
 """The length in seconds of the last phase of a router's shutdown.

@@ -7,6 +7,8 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from itertools import islice
 
+from forebay.common.clock import Clock
+from forebay.common.errors import UnavailableError, invalid_field
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
@@ -22,8 +24,6 @@ from forebay.router.gateway.errors import checking
 from forebay.router.gateway.move import Move, Stop
 from forebay.router.gateway.sending import check_message
 from forebay.router.gateway.unacknowledged import UnacknowledgedDeliveries
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.response_size import BATCH_BYTES, receive_limit, split
 
 MAX_PREFETCH = 10_000

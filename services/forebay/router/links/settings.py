@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
 from pathlib import Path
 
+from forebay.common.backoff import BackoffSettings
 from forebay.router.links.window import RetrySettings
-from forebay.runtime.backoff import BackoffSettings
 
 ROUTER_SERVICE = re.compile(r"(?P<name>[a-z0-9-]+-router)(\.(?P<namespace>[a-z0-9-]+\.svc)(\.[^:]+)?)?:\d+")
 """The address of a Router's Kubernetes Service."""

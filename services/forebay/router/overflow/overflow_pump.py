@@ -8,9 +8,9 @@ from collections.abc import Collection
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.router.outlet import Outlet
 from forebay.router.overflow.overflow_queue import OverflowQueue
-from forebay.runtime.clock import Clock
 from forebay.spill import Spill
 from forebay.spill.pump import SpillPump
 

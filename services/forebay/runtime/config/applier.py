@@ -7,13 +7,13 @@ from typing import Any, TypeVar
 
 import structlog
 
+from forebay.common.cancellation import shielded
+from forebay.common.errors import UnimplementedError
 from forebay.runtime.config import changes
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult, Revisions
-from forebay.runtime.errors import UnimplementedError
 from forebay.runtime.service import ResourceService
-from forebay.util.cancellation import shielded
 
 T = TypeVar("T")
 Apply = Callable[[ConfigDocument], Awaitable[Sequence[ResourceResult]]]

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from forebay.runtime.errors import FieldError, FieldViolation, InvalidArgumentError
+from forebay.common.errors import FieldError, FieldViolation, InvalidArgumentError
 from forebay.runtime.security.secret import Secret
 
 INFLATED_LIMIT = 64 * 1024 * 1024

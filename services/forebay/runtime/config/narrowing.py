@@ -16,10 +16,10 @@ from forebay.api.narrowing.stated import stated_field
 from forebay.api.narrowing.users import UserNarrowing
 from forebay.api.secrets import references
 from forebay.api.v1alpha1 import Resource, SecretReference, Store, StoreSpec, StoreUser
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.security.secret import Secret
-from forebay.util.qualified_names import DEFAULT_HOST
 
 Manifest = dict[str, Any]
 Secrets = dict[str, dict[str, Secret]]

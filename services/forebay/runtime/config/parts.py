@@ -14,8 +14,8 @@ from secrets import token_hex
 from typing import Any
 
 from forebay.api.kinds import CHILD_KINDS
+from forebay.common.errors import FailedPreconditionError
 from forebay.runtime.config.document import INFLATED_LIMIT, ConfigDocument, inflated, invalid_document, parsed
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.runtime.security.secret import Secret
 
 INDEX = "index"

@@ -5,6 +5,7 @@ from importlib.metadata import version
 
 from grpc.aio import ServicerContext
 
+from forebay.api.spill_usage import SpillUsage
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceServicer
 from forebay.runtime.config.applier import Configuration
@@ -12,7 +13,6 @@ from forebay.runtime.config.document import decode, invalid_document
 from forebay.runtime.config.parts import ReceivedParts
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.state import ServiceState
-from forebay.util.spill_usage import SpillUsage
 
 type ApplyContext = ServicerContext[pb.ApplyRequest, pb.ApplyResponse]
 type PlanContext = ServicerContext[pb.PlanRequest, pb.PlanResponse]

@@ -1,1 +1,1 @@
-"""gRPC servers and channels: limits, interception, error mapping and health checks."""
+"""gRPC servers: interception, limits on calls and connections, and health checks."""

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable
 
-from forebay.runtime.errors import ServiceError
+from forebay.common.errors import ServiceError
 
 
 async def read_first_request[T](

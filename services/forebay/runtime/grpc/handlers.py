@@ -12,14 +12,14 @@ import grpc
 from google.protobuf.message import DecodeError
 from grpc.aio import EOF, AbortError, ServicerContext
 
-from forebay.runtime.errors import InvalidArgumentError, ServiceError
-from forebay.runtime.grpc.heartbeats import HEARTBEATS, HeartbeatWriter
+from forebay.common.cancellation import detach, shielded
+from forebay.common.errors import InvalidArgumentError, ServiceError
+from forebay.common.grpc.heartbeats import HEARTBEATS, HeartbeatWriter
+from forebay.common.grpc.login_metadata import Metadata
+from forebay.common.grpc.reads import read_message
+from forebay.common.grpc.status import as_status
 from forebay.runtime.grpc.incoming_requests import LARGE_BYTES, IncomingRequests
-from forebay.runtime.grpc.login_metadata import Metadata
 from forebay.runtime.grpc.open_calls import CallKind, OpenCall
-from forebay.runtime.grpc.reads import read_message
-from forebay.runtime.grpc.status import as_status
-from forebay.util.cancellation import detach, shielded
 
 type Context = ServicerContext[Any, Any]
 type Handler = "grpc.RpcMethodHandler[Any, Any]"

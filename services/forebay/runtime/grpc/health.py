@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from grpc.aio import ServicerContext
 from grpc_health.v1 import health, health_pb2
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 
 SERVICE_NAME = health.SERVICE_NAME
 type WatchContext = ServicerContext[health_pb2.HealthCheckRequest, health_pb2.HealthCheckResponse]

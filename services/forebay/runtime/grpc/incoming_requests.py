@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from time import monotonic
 from typing import Protocol
 
-from forebay.runtime.errors import ServiceError, UnavailableError
+from forebay.common.errors import ServiceError, UnavailableError
 from forebay.runtime.grpc.connections import peer_address, received_bytes
 from forebay.runtime.memory import BASE_BYTES, CRITICAL, headroom, resident_bytes
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
-from forebay.runtime.errors import ResourceExhaustedError, ServiceError
+from forebay.common.errors import ResourceExhaustedError, ServiceError
 from forebay.runtime.memory import PROCESS
 from forebay.runtime.security.access import CONFIG, HEALTH, REFLECTION, Caller
 

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from math import inf
 from typing import Protocol
 
-from forebay.runtime.errors import ResourceExhaustedError
+from forebay.common.errors import ResourceExhaustedError
 from forebay.runtime.grpc.open_calls import RETRY_SECONDS
 
 SAMPLE_CALLS = 128

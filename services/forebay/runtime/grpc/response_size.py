@@ -5,7 +5,7 @@ from typing import Any
 
 from google.protobuf.message import Message
 
-from forebay.runtime.errors import FailedPreconditionError
+from forebay.common.errors import FailedPreconditionError
 
 DEFAULT_RECEIVE_LIMIT = 4 << 20
 """Bytes of the largest response that gRPC clients accept unless configured otherwise."""

@@ -6,18 +6,18 @@ from pathlib import Path
 
 import grpc
 
-from forebay.runtime.errors import AddressError
+from forebay.common.errors import AddressError
+from forebay.common.grpc.limits import ALLOWED_PING_SECONDS, UNLIMITED_GRACE, keepalive_options
+from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT as LARGE_MESSAGE_LIMIT
+from forebay.common.grpc.limits import MESSAGE_LIMIT as MESSAGE_LIMIT
+from forebay.common.network.address import Address, check_plaintext, parse_address
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.common.security.tls import server_credentials
 from forebay.runtime.grpc.accepts import create_server
 from forebay.runtime.grpc.connections import connection_limit
 from forebay.runtime.grpc.interceptor import DeadlineSettings
-from forebay.runtime.grpc.limits import ALLOWED_PING_SECONDS, UNLIMITED_GRACE, keepalive_options
-from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT as LARGE_MESSAGE_LIMIT
-from forebay.runtime.grpc.limits import MESSAGE_LIMIT as MESSAGE_LIMIT
 from forebay.runtime.memory import headroom
-from forebay.runtime.network.address import Address, check_plaintext, parse_address
 from forebay.runtime.network.dual_stack import IPV6_LOOPBACK, localhost_socket
-from forebay.runtime.security.certificates import CertificateDirectory
-from forebay.runtime.security.tls import server_credentials
 
 MIN_PENDING_CALLS, MAX_PENDING_CALLS = 1000, 20_000
 PENDING_CALL_BYTES = 17 << 10

@@ -7,10 +7,10 @@ from typing import Any, Protocol, runtime_checkable
 
 import grpc
 
+from forebay.common.grpc.status import DETAILS_KEY, RpcStatus
+from forebay.common.network.address import Address
 from forebay.runtime.grpc.interceptor import CallGuard
 from forebay.runtime.grpc.server import GrpcSettings
-from forebay.runtime.grpc.status import DETAILS_KEY, RpcStatus
-from forebay.runtime.network.address import Address
 
 
 @dataclass(frozen=True)

@@ -8,7 +8,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable
 
-from forebay.runtime.errors import ServiceError
+from forebay.common.errors import ServiceError
 from forebay.runtime.grpc import incoming_requests
 from forebay.runtime.grpc.connections import close_connections
 from forebay.runtime.grpc.interceptor import CallGuard

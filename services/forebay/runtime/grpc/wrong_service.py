@@ -7,9 +7,9 @@ from collections.abc import Collection
 
 import grpc
 
-from forebay.runtime.errors import WRONG_SERVICE, UnimplementedError
+from forebay.common.errors import WRONG_SERVICE, UnimplementedError
+from forebay.common.grpc.status import as_status
 from forebay.runtime.grpc.handlers import Context, Handler
-from forebay.runtime.grpc.status import as_status
 
 OWNERS = {
     "forebay.store.v1.StoreService": "a Store",

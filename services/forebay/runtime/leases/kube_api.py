@@ -12,8 +12,8 @@ from typing import Any, NamedTuple
 
 import aiohttp
 
-from forebay.runtime.closing import Closing
-from forebay.runtime.errors import LeaseError, SettingsError
+from forebay.common.closing import Closing
+from forebay.common.errors import LeaseError, SettingsError
 
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 

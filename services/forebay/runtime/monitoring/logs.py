@@ -10,10 +10,10 @@ from typing import Any, Literal, TextIO, get_args
 import structlog
 from structlog.typing import Processor
 
-from forebay.runtime.errors import SettingsError
+from forebay.common.errors import SettingsError
+from forebay.common.library_log import ENTRY
+from forebay.common.printable import printable_text
 from forebay.runtime.security.secret import MASK, Secret
-from forebay.util.library_log import ENTRY
-from forebay.util.printable import printable_text
 
 Level = Literal["debug", "info", "warning", "error"]
 Form = Literal["auto", "json", "console"]

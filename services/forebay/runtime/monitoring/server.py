@@ -7,10 +7,10 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from prometheus_client import CollectorRegistry
 
-from forebay.runtime.errors import AddressError
+from forebay.common.errors import AddressError
+from forebay.common.network.address import Address
 from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.runtime.monitoring.metrics import rendered
-from forebay.runtime.network.address import Address
 from forebay.runtime.network.dual_stack import dualstack_socket, localhost_socket
 from forebay.runtime.state import ServiceState
 

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING, Any
 
-from forebay.runtime.errors import TracingUnavailableError
+from forebay.common.errors import TracingUnavailableError
+from forebay.common.extras import install_hint
+from forebay.common.network.proxy import grpc_proxy_options
 from forebay.runtime.grpc.handlers import Context
-from forebay.runtime.network.proxy import grpc_proxy_options
 from forebay.runtime.security.access import HEALTH
-from forebay.util.extras import install_hint
 
 if TYPE_CHECKING:
     from opentelemetry.sdk.trace import TracerProvider

@@ -1,1 +1,1 @@
-"""Addresses and plain sockets."""
+"""Listeners and plain sockets."""

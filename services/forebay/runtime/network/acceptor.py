@@ -7,8 +7,8 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from typing import Any
 
+from forebay.common.network.address import Address
 from forebay.runtime.grpc.connections import descriptor_limit
-from forebay.runtime.network.address import Address
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.tasks import finished
 

@@ -2,7 +2,7 @@
 
 from forebay.api import Violation
 from forebay.api.v1alpha1 import Service
-from forebay.runtime.network.address import Address
+from forebay.common.network.address import Address
 
 
 def loopback_listeners(service: Service) -> list[Violation]:

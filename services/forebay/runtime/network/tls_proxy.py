@@ -11,8 +11,8 @@ import ssl
 
 import structlog
 
-from forebay.runtime.security.certificates import CertificateDirectory
-from forebay.runtime.security.tls import listener_context
+from forebay.common.security.certificates import CertificateDirectory
+from forebay.common.security.tls import listener_context
 
 CHUNK_BYTES = 64 << 10
 """Maximum bytes that the proxy copies between a client and the server in one read.

@@ -1,1 +1,1 @@
-"""Mutual TLS, authorization and secrets."""
+"""Authorization, the certificates of callers, and secrets."""

@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 from typing import TYPE_CHECKING
 
 from forebay.api.access.methods import PARTS, granted
-from forebay.runtime.errors import PermissionDeniedError, UnauthenticatedError
+from forebay.common.errors import PermissionDeniedError, UnauthenticatedError
 
 if TYPE_CHECKING:  # clients import this module, and building the models takes half a second
     from forebay.api.access.policy import Policy

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.api.access.series import ClientSeries
-from forebay.runtime.errors import PermissionDeniedError, UnavailableError
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, CLIENT_AUTHORITIES, dns_names
+from forebay.common.errors import PermissionDeniedError, UnavailableError
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, CLIENT_AUTHORITIES, dns_names
 
 if TYPE_CHECKING:  # only a service with TLS loads cryptography
     from cryptography.x509 import Certificate

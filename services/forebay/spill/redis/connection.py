@@ -17,13 +17,13 @@ from redis.asyncio.connection import AbstractConnection, UnixDomainSocketConnect
 from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import RedisError, ResponseError
 
+from forebay.common.private_file import PrivateFile
 from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.scripts import Command
 from forebay.spill.redis.tcp import TcpConnection, TlsConnection
 from forebay.spill.settings import SpillSettings, TlsFiles
-from forebay.util.private_file import PrivateFile
 
 KEEPALIVE_SECONDS = 2.0
 """Interval of the commands that keep a server or proxy from closing a connection as idle."""

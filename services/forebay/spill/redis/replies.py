@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 
 from redis.exceptions import ClusterDownError, NoPermissionError, OutOfMemoryError, ReadOnlyError, ResponseError
 
+from forebay.api.spill_usage import REMEDY, VOLUME_REMEDY
 from forebay.spill.errors import (
     SpillAnswerError,
     SpillCheckError,
@@ -14,7 +15,6 @@ from forebay.spill.errors import (
     SpillFullError,
     SpillUnavailableError,
 )
-from forebay.util.spill_usage import REMEDY, VOLUME_REMEDY
 
 Reply = Any
 """The reply to one command. If that command failed, the reply is a `ResponseError`."""

@@ -5,7 +5,10 @@ from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Protocol
 
-from forebay.runtime import Backoff, BackoffSettings, Supervisor, SystemClock
+from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.cancellation import shielded
+from forebay.common.clock import SystemClock
+from forebay.runtime import Supervisor
 from forebay.spill.errors import SpillCheckError, SpillError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Endpoint
 from forebay.spill.redis.aof_sync import AofSyncBarrier
@@ -13,7 +16,6 @@ from forebay.spill.redis.cluster_identity import ClusterIdentity
 from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.redis.session import RedisSession
 from forebay.spill.settings import RESTART, SpillSettings
-from forebay.util.cancellation import shielded
 
 Locate = Callable[[], Awaitable[Endpoint | None]]
 """Returns the endpoint to connect to, or None for a Unix socket. Raises `SpillUnavailableError`."""

@@ -6,13 +6,13 @@ from typing import NoReturn
 
 from redis.exceptions import ResponseError
 
+from forebay.api.spill_usage import REWRITE_REASON, VOLUME_REMEDY
 from forebay.spill.errors import SpillError
 from forebay.spill.redis.health import PROBE_INTERVAL
 from forebay.spill.redis.replies import parse_info
 from forebay.spill.redis.server import RedisServer
 from forebay.spill.redis.session import Channel
 from forebay.spill.redis.topology import Topology
-from forebay.util.spill_usage import REWRITE_REASON, VOLUME_REMEDY
 
 FAILOVER_REASON = "SpillFailoverUnsafe"
 SURPLUS_REASON = "SpillFailoverUnverified"

@@ -16,6 +16,8 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
+from forebay.api.spill_usage import REMEDY
+from forebay.common.sizes import MEBIBYTE
 from forebay.spill.errors import SpillError, SpillReserveError
 from forebay.spill.keys import USERS_KEY, OwnerKeys, hash_slot
 from forebay.spill.redis import scripts
@@ -23,8 +25,6 @@ from forebay.spill.redis.health import PROBE_INTERVAL, Change, StateEvent
 from forebay.spill.redis.slot_router import SlotRouter, check_replies
 from forebay.spill.redis.topology import Topology
 from forebay.spill.sharing.memory_gauge import MAX_AGE, MemoryGauge
-from forebay.util.sizes import MEBIBYTE
-from forebay.util.spill_usage import REMEDY
 
 if TYPE_CHECKING:
     from forebay.spill.redis.server import RedisServer

@@ -5,11 +5,11 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import NoReturn
 
+from forebay.api.spill_usage import FILLING_PERCENT, SpillUsage, combined_usage
 from forebay.spill.errors import SpillError
 from forebay.spill.redis.health import PROBE_INTERVAL
 from forebay.spill.redis.topology import Topology
 from forebay.spill.sharing.memory_gauge import read_memory
-from forebay.util.spill_usage import FILLING_PERCENT, SpillUsage, combined_usage
 
 RELIEVED_PERCENT = FILLING_PERCENT - 5
 """The percentage of Redis' memory use below which the "nearly full" warning is reset.

@@ -12,8 +12,8 @@
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
+from forebay.common.sizes import MEBIBYTE
 from forebay.spill.redis.session import evicts_expiring_keys
-from forebay.util.sizes import MEBIBYTE
 
 RESERVE_SHARE = 1 / 8
 MAX_RESERVE = 32 * MEBIBYTE

@@ -4,9 +4,9 @@ from collections import OrderedDict
 from collections.abc import Callable, Hashable, Sequence
 
 from forebay.api.password_file import MAX_NAME_LENGTH
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import UnauthenticatedError
-from forebay.runtime.network.address import Address
+from forebay.common.clock import Clock
+from forebay.common.errors import UnauthenticatedError
+from forebay.common.network.address import Address
 from forebay.store.access.hashing import PasswordChecker
 from forebay.store.access.principal import Principal
 from forebay.store.access.user import MqttClient, User

@@ -5,11 +5,11 @@ from collections.abc import Iterable, Mapping
 from sys import intern
 from typing import NamedTuple
 
+from forebay.api.narrowing.topic_filters import Levels, covers, intersection
 from forebay.api.v1alpha1.storeuser import MqttRule
+from forebay.protocols.store.topics import is_plain_name, swap_separators
 from forebay.store.access.principal import Permission
 from forebay.store.access.scope import Scope
-from forebay.util.topic_filters import Levels, covers, intersection
-from forebay.util.topics import is_plain_name, swap_separators
 
 _PLACEHOLDER = re.compile(r"\{(username|clientId)\}")
 

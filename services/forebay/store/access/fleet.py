@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from forebay.api.password_file import PasswordFile
 from forebay.api.v1alpha1 import StoreUser
+from forebay.common.errors import FieldError, FieldViolation
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.store.access.filters import Rules
 
 PASSWORDS = "spec.devices.passwordsFrom"

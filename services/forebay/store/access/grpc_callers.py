@@ -3,8 +3,8 @@
 from typing import TYPE_CHECKING, cast
 
 from forebay.api.access.policy import EVERYBODY, Policy, applies_to
+from forebay.common.errors import FieldError, PermissionDeniedError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FieldError, PermissionDeniedError, UnavailableError
 from forebay.runtime.grpc.handlers import Context
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
 from forebay.runtime.security.access import REFLECTION, USER_DOMAIN, Caller, without_series

@@ -3,8 +3,8 @@
 from enum import StrEnum
 
 from forebay.api.v1alpha1.storeuser import UserTag
+from forebay.common.qualified_names import DEFAULT_HOST, split
 from forebay.store.access.scope import Scope
-from forebay.util.qualified_names import DEFAULT_HOST, split
 
 
 class Permission(StrEnum):

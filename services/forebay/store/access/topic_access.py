@@ -3,14 +3,14 @@
 from collections.abc import Mapping
 from functools import cached_property
 
+from forebay.api.narrowing.topic_filters import covers
 from forebay.api.queue_settings import TOPIC_EXCHANGE
+from forebay.common.qualified_names import split
+from forebay.protocols.store.topics import is_plain_name, swap_separators
 from forebay.store.access.filters import TopicFilters, filter_of_binding
 from forebay.store.access.patterns import matches_with_names
 from forebay.store.access.principal import Permission, Principal
 from forebay.store.access.scope import Scope
-from forebay.util.qualified_names import split
-from forebay.util.topic_filters import covers
-from forebay.util.topics import is_plain_name, swap_separators
 
 CACHED_TOPICS = 16
 """Maximum number of results of topic permission checks that are cached for each client.

@@ -9,17 +9,17 @@ from weakref import WeakSet
 
 import re2
 
+from forebay.api.narrowing.pattern_inclusion import includes
 from forebay.api.queue_settings import TOPIC_EXCHANGE
 from forebay.api.v1alpha1.storeuser import IMPLIED_TAGS, STORE_WIDE_TAGS, StoreUserSpec, UserLimits, UserTag
 from forebay.api.v1alpha1.storeuser import Permission as HostPermission
-from forebay.runtime.errors import UnauthenticatedError
+from forebay.common.errors import UnauthenticatedError
+from forebay.common.qualified_names import DEFAULT_HOST, qualify, split
 from forebay.store.access.filters import Rules, TopicFilters
 from forebay.store.access.fleet import Fleet
 from forebay.store.access.patterns import compile_pattern, matches, with_names
 from forebay.store.access.principal import Permission, Principal
 from forebay.store.access.topic_access import TopicAccess
-from forebay.util.pattern_inclusion import includes
-from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 SALT_BYTES = 4
 ALGORITHMS = {16: "md5", 32: "sha256", 64: "sha512"}

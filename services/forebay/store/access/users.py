@@ -17,15 +17,15 @@ from forebay.api.store_names import team_of
 from forebay.api.v1alpha1 import Store, StoreUser
 from forebay.api.v1alpha1.peer_settings import PasswordSource
 from forebay.api.v1alpha1.storeuser import MqttRule, Permission
+from forebay.common.errors import FieldError, FieldViolation
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.runtime.base_service import NamespacedName
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import FieldError, FieldViolation
 from forebay.runtime.security.access import USER_DOMAIN, without_series
 from forebay.runtime.security.peer_certificates import der_certificates
 from forebay.store.access.fleet import Fleet
 from forebay.store.access.topic_access import name_in_address
 from forebay.store.access.user import LoginSettings, PasswordHash, User
-from forebay.util.qualified_names import DEFAULT_HOST
 
 KIND = "StoreUser"
 LIVE_FIELDS = ("devices", "password_from", "password_hash_from", "second_password_from", "certificate_name", "limits")

@@ -9,6 +9,7 @@ from typing import Any
 
 from forebay.api.setting_values import Boolean, Count
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.store.reply_queues import DIRECT_REPLY_TO
 from forebay.store.amqp.consuming import Consuming, Delivery
 from forebay.store.amqp.declarations import Declarations, Reply, Table
 from forebay.store.amqp.link import Link
@@ -23,7 +24,6 @@ from forebay.store.broker.broker import Broker
 from forebay.store.broker.subscription import Subscription
 from forebay.store.queueing.delivery.consumers import RETURN
 from forebay.store.queueing.loop_pass import INPUT
-from forebay.util.reply_queues import DIRECT_REPLY_TO
 
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)
 _ACK_FIELDS = Struct(">4xQB")

@@ -8,8 +8,10 @@ from typing import Any, cast
 
 import structlog
 
+from forebay.common.errors import ServiceError
+from forebay.common.qualified_names import DEFAULT_HOST
+from forebay.common.turns import Turn
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
 from forebay.store.amqp.channel import PUBLISH, Channel, Pending
 from forebay.store.amqp.handshake import Handshake
 from forebay.store.amqp.link import MAX_UNREAD_REPLY_BYTES, Link
@@ -20,8 +22,6 @@ from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import FRAME, METHOD, Method
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES, ChannelStatus, Client, ClientProtocol
-from forebay.util.qualified_names import DEFAULT_HOST
-from forebay.util.turns import Turn
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -5,8 +5,8 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import takewhile
 
+from forebay.common.errors import NotFoundError, ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import NotFoundError, ServiceError
 from forebay.store.amqp.link import Link
 from forebay.store.amqp.unused_prefetch import UnusedPrefetch
 from forebay.store.amqp_codec import frames

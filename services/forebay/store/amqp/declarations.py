@@ -2,14 +2,14 @@
 
 from typing import Any
 
+from forebay.common.qualified_names import split
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.store.reply_queues import DIRECT_REPLY_TO
 from forebay.store.amqp.link import Link
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import as_json
 from forebay.store.amqp_codec.frames import Method
 from forebay.store.broker.broker import Broker
-from forebay.util.qualified_names import split
-from forebay.util.reply_queues import DIRECT_REPLY_TO
 
 Table = dict[str, Any]
 Reply = tuple[Any, ...] | None

@@ -3,7 +3,7 @@
 from functools import cache
 from typing import Any
 
-from forebay.runtime.errors import ServiceError
+from forebay.common.errors import ServiceError
 from forebay.store.amqp.link import Link
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import Reader, long_string

@@ -6,12 +6,12 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from forebay.common.qualified_names import qualify
 from forebay.store.amqp_codec.frames import FRAME_MAX, OVERHEAD, Method, body_frame, method_frame
 from forebay.store.broker.payloads import Payloads
 from forebay.store.listeners.client import Client
 from forebay.store.listeners.output import CHUNK_BYTES, Output
 from forebay.store.queueing.loop_pass import OUTPUT, LoopPass
-from forebay.util.qualified_names import qualify
 
 if TYPE_CHECKING:
     from forebay.store.broker.session import Session

@@ -6,10 +6,11 @@ from dataclasses import dataclass
 from struct import Struct
 from typing import Any
 
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.grpc.proto_wire import field_header
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import MAX_COPIES, record_copies
-from forebay.runtime.errors import PermissionDeniedError
-from forebay.runtime.grpc.proto_wire import field_header
+from forebay.protocols.store.copy_keys import MAX_COPIES, record_copies
+from forebay.protocols.store.reply_queues import DIRECT_REPLY_TO
 from forebay.store.amqp.link import Link
 from forebay.store.amqp.routes import Route, Routes
 from forebay.store.amqp_codec import frames
@@ -20,7 +21,6 @@ from forebay.store.amqp_codec.properties import Properties, exchange_of, millise
 from forebay.store.amqp_codec.stored_fields import DELAY_HEADER, RETAIN_HEADER, translate
 from forebay.store.broker.arguments import short_text
 from forebay.store.broker.broker import Broker
-from forebay.util.reply_queues import DIRECT_REPLY_TO
 
 MAX_METHOD_BYTES = 519
 """Size of `basic.publish` with the longest exchange and routing key."""

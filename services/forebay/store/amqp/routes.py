@@ -5,13 +5,13 @@ The result is cached, so later messages with an identical frame skip this work.
 
 from dataclasses import dataclass
 
+from forebay.common.qualified_names import qualify
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.access.principal import Principal
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.frames import decode_method
 from forebay.store.broker.session import Session
 from forebay.store.queueing.publishing.topology import ExchangeSpec, Topology
-from forebay.util.qualified_names import qualify
 
 MAX_ROUTES = 4096
 """Maximum number of cached routes. The cache is cleared when it is full."""

@@ -2,8 +2,8 @@
 
 from typing import Any
 
+from forebay.common.qualified_names import qualify
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.util.qualified_names import qualify
 
 DEATH_HEADER = "x-death"
 HISTORY_HEADERS = (

@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import COPIES_HEADER
+from forebay.protocols.store.copy_keys import COPIES_HEADER
 from forebay.store.amqp_codec.properties import Properties
 from forebay.store.amqp_codec.stored_fields import translate
 

@@ -2,8 +2,8 @@
 
 from enum import IntEnum
 
-from forebay.runtime.errors import NotFoundError, PermissionDeniedError, ServiceError, UnavailableError
-from forebay.util.qualified_names import describe
+from forebay.common.errors import NotFoundError, PermissionDeniedError, ServiceError, UnavailableError
+from forebay.common.qualified_names import describe
 
 
 class Code(IntEnum):

@@ -4,12 +4,12 @@ from collections.abc import Collection, Sequence
 from typing import Any
 
 from forebay.api.queue_settings import MAX_DELAY_MS, TOPIC_EXCHANGE
+from forebay.common.qualified_names import split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import AmqpOctets
 from forebay.store.amqp_codec import fields
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import BYTE, SHORT, Reader, Timestamp, short_string
-from forebay.util.qualified_names import split
 
 NAMES = (
     *("content_type", "content_encoding", "headers", "delivery_mode", "priority", "correlation_id", "reply_to"),

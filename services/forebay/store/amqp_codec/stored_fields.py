@@ -9,9 +9,9 @@ import struct
 from collections.abc import Iterable
 from functools import lru_cache
 
+from forebay.common.grpc.proto_wire import LENGTH_DELIMITED, field_header, tag, varint
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import COPIES_HEADER
-from forebay.runtime.grpc.proto_wire import LENGTH_DELIMITED, field_header, tag, varint
+from forebay.protocols.store.copy_keys import COPIES_HEADER
 from forebay.store.amqp_codec.errors import AmqpError, Code
 from forebay.store.amqp_codec.fields import LONG, VALUE_SIZES, Reader, header_text
 from forebay.store.amqp_codec.properties import FLAGS, PERSISTENT, SIZES, milliseconds

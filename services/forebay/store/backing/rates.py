@@ -2,7 +2,7 @@
 
 from math import inf
 
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
 
 HALF_LIFE = 5.0
 """Half-life of the moving averages, in seconds."""

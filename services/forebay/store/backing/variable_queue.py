@@ -13,9 +13,9 @@ from math import inf
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.msgstore import JournalPosition, QueueIndex
 from forebay.msgstore.record import ID_SIZE
-from forebay.runtime.clock import Clock
 from forebay.store.backing.browsing import browse
 from forebay.store.backing.held_messages import HeldMessages
 from forebay.store.backing.index_pager import IndexPager, count_delivery, deliveries_after_requeue

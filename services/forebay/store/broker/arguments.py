@@ -8,15 +8,15 @@ from forebay.api.queue_settings import BY_ARGUMENT, SETTINGS, Settings, complete
 from forebay.api.setting_values import ArgumentError, Count, Name, SettingValue
 from forebay.api.v1alpha1.storeexchange import HashProperty
 from forebay.api.v1alpha1.storeimport import MAX_ARGUMENTS_LENGTH
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError, invalid_field
+from forebay.common.qualified_names import describe as describe
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, invalid_field
 from forebay.store.queueing.delivery.ordering_keys import find_conflict
 from forebay.store.queueing.publishing.consistent_hash import MAX_WEIGHT_DIGITS, weight_of
 from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH, MATCH_MODES, TYPES
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec
-from forebay.util.qualified_names import describe as describe
-from forebay.util.qualified_names import qualify, split
 
 MAX_BRACKETS = 64
 """Maximum number of arrays and objects in the JSON arguments of a declaration, which bounds their nesting."""

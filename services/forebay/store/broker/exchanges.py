@@ -3,14 +3,14 @@
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from forebay.runtime.errors import FieldViolation, NotFoundError, Resource, ResourceExhaustedError
+from forebay.common.errors import FieldViolation, NotFoundError, Resource, ResourceExhaustedError
+from forebay.common.qualified_names import split
 from forebay.store.broker import arguments
 from forebay.store.broker.records import BINDING, EXCHANGE, FORWARDING, HASH_EXCHANGE, Forwarding, exchange_kind
 from forebay.store.broker.table import Table
 from forebay.store.budgets.quotas import Quota
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-from forebay.util.qualified_names import split
 
 RECORD_BYTES, WORD_BYTES = 2000, 400
 """Estimated bytes of memory for one exchange or binding, and extra bytes for each dot in a binding key."""

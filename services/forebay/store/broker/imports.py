@@ -15,16 +15,16 @@ from forebay.api.v1alpha1.storeimport import (
     ImportedQueue,
     StoreImportSpec,
 )
+from forebay.common.errors import FailedPreconditionError, FieldViolation, ServiceError
+from forebay.common.qualified_names import qualify
+from forebay.common.turns import in_turns
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, FieldViolation, ServiceError
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.broker import arguments
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.records import DIFFERS, IMPORT_ENTRY, IMPORTED, RENEWING, import_digest
 from forebay.store.broker.session import Session
 from forebay.store.queueing.publishing.topology import Binding
-from forebay.util.qualified_names import qualify
-from forebay.util.turns import in_turns
 
 BATCH_OBJECTS = 100
 MAX_REPORTED = 10

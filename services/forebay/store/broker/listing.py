@@ -6,7 +6,7 @@ To save work, only the results on the requested page are converted to API messag
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from forebay.util.turns import map_in_turns
+from forebay.common.turns import map_in_turns
 
 Key = tuple[str | float, ...]
 

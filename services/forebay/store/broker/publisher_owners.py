@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from itertools import count
 
-from forebay.runtime.errors import AbortedError, FailedPreconditionError, ServiceError
+from forebay.common.errors import AbortedError, FailedPreconditionError, ServiceError
 from forebay.store.broker.records import PUBLISHER
 from forebay.store.broker.table import Table
 

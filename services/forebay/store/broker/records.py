@@ -29,12 +29,12 @@ from typing import NamedTuple
 
 from google.protobuf.json_format import MessageToDict, ParseDict
 
+from forebay.common.qualified_names import split
 from forebay.lifecycle.catalog import Settings
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.record_kind import BYTES, NAME, NUMBER, TEXT, Codec, RecordKind, dump_json
 from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH
 from forebay.store.queueing.publishing.topology import Binding
-from forebay.util.qualified_names import split
 
 SINGLE = ""
 """The key to use for a `RecordKind` that stores only one record. It is the empty string."""

@@ -8,11 +8,11 @@ from collections.abc import Iterable
 from typing import NamedTuple, Protocol, TypeVar
 
 from forebay.api.v1alpha1.store_grant import Grant, covers
+from forebay.common.qualified_names import split
 from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.records import NO_OWNERS, Forwarding
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding, Topology
-from forebay.util.qualified_names import split
 
 R = TypeVar("R")
 

@@ -9,8 +9,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
+from forebay.common.cancellation import shielded
+from forebay.common.errors import FailedPreconditionError, NotFoundError, PermissionDeniedError
+from forebay.common.qualified_names import SEPARATOR, qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, NotFoundError, PermissionDeniedError
 from forebay.runtime.monitoring.audit import record_action
 from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
@@ -22,8 +24,6 @@ from forebay.store.broker.records import Forwarding
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
 from forebay.store.queueing.publishing.router import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-from forebay.util.cancellation import shielded
-from forebay.util.qualified_names import SEPARATOR, qualify, split
 
 if TYPE_CHECKING:
     from forebay.store.broker.declared_queues import DeclaredQueue

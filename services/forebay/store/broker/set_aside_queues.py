@@ -7,8 +7,9 @@ from uuid import uuid4
 
 import structlog
 
+from forebay.common.clock import Clock
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
 from forebay.runtime.service import Degradation
 from forebay.store.broker.records import QUEUE, StoredQueue
 from forebay.store.broker.table import Table
@@ -17,7 +18,6 @@ from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
-from forebay.util.qualified_names import qualify, split
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -6,7 +6,7 @@ from math import inf
 from typing import Protocol
 
 from forebay.api.v1alpha1 import MqttSettings
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.store.broker.declared_queues import DeclaredQueues
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.records import SHARE, Allowance

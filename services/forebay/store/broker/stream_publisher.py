@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from operator import lt
 
+from forebay.common.errors import FieldViolation, InvalidArgumentError, invalid_field
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, invalid_field
 from forebay.store.broker.requests import Request
 from forebay.store.broker.shared_publisher import SharedPublisher
 from forebay.store.queueing.publishing.held_keys import MAX_RETURNED, HeldKeys

@@ -5,7 +5,7 @@ from typing import Protocol
 
 import structlog
 
-from forebay.runtime.errors import NotFoundError, ServiceError, UnavailableError
+from forebay.common.errors import NotFoundError, ServiceError, UnavailableError
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.broker.queue import Queue
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement

@@ -9,9 +9,9 @@ import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 
+from forebay.common.clock import Clock
+from forebay.common.errors import SettingsError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import SettingsError, UnavailableError
 from forebay.store.broker.internal_queue import InternalQueue, RunningQueue
 
 READ_MESSAGES = 4096

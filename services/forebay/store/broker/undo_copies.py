@@ -12,10 +12,10 @@ from contextlib import contextmanager
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.lifecycle.catalog import UNDO_COPY, CatalogEntry, DataState
 from forebay.lifecycle.manager import SAVE_SECONDS, STORAGE_ERRORS, TICK_SECONDS
 from forebay.lifecycle.report import DetachedData, DetachedDataReport
-from forebay.runtime.clock import Clock
 from forebay.runtime.tasks import finished
 from forebay.store.broker import records
 from forebay.store.broker.records import UndoCopy

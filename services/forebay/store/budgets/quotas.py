@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
 from forebay.api.v1alpha1.store import VirtualHost, VirtualHostLimits
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 
 RESERVED_SHARE = 0.25
 """Fraction of each budget that is reserved, in equal parts, for the virtual hosts that have users."""

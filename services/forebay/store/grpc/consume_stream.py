@@ -3,8 +3,8 @@
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Callable
 
+from forebay.common.errors import FieldViolation, InvalidArgumentError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, UnavailableError
 from forebay.runtime.flag import Flag
 from forebay.store.grpc.sessions import ConsumerSession
 

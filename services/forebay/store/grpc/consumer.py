@@ -10,8 +10,8 @@ from contextlib import suppress
 
 from forebay.api.queue_settings import MAX_DELAY_MS
 from forebay.api.setting_values import OrderingKey
+from forebay.common.errors import FieldViolation, InvalidArgumentError, ServiceError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.transfer_budget import TransferBudget

@@ -12,13 +12,13 @@ import grpc
 from google.protobuf.descriptor import Descriptor, FieldDescriptor
 from google.protobuf.message import DecodeError, Message
 
+from forebay.common.errors import InvalidArgumentError
+from forebay.common.grpc.login_metadata import QUALIFIED_RESPONSES, read_virtual_host
+from forebay.common.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.grpc.handlers import Handler, shape_of
-from forebay.runtime.grpc.login_metadata import QUALIFIED_RESPONSES, read_virtual_host
 from forebay.store.queueing.publishing.messages import PublishBatch
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
-from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"]
 METHODS = {f"/{SERVICE.full_name}/{method.name}" for method in SERVICE.methods}

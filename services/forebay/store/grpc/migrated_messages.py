@@ -5,11 +5,12 @@ from functools import lru_cache
 
 from google.protobuf.message import DecodeError
 
+from forebay.common.errors import InvalidArgumentError
+from forebay.common.grpc.proto_wire import VARINT, field_header, tag
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import AmqpOctets
-from forebay.protocols.copy_keys import MAX_COPIES, record_copies
-from forebay.runtime.errors import InvalidArgumentError
-from forebay.runtime.grpc.proto_wire import VARINT, field_header, tag
+from forebay.protocols.store.copy_keys import MAX_COPIES, record_copies
 from forebay.store.amqp_codec.death_history import DEATH_HEADER, HISTORY_HEADERS, read_deaths
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX
@@ -19,7 +20,6 @@ from forebay.store.broker.arguments import invalid, short_text
 from forebay.store.queueing.publishing.messages import Messages, malformed_messages
 from forebay.store.queueing.publishing.pending_confirm import Fault
 from forebay.store.queueing.publishing.publishers import MIGRATION
-from forebay.util.qualified_names import qualify, split
 
 _NO_PROPERTIES = Properties().encode()
 _BODY = pb.Message.BODY_FIELD_NUMBER

@@ -5,8 +5,8 @@ from contextlib import suppress
 
 from google.protobuf.message import DecodeError
 
+from forebay.common.errors import ServiceError, invalid_field
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError, invalid_field
 from forebay.store.broker.publisher_owners import NameHolder, PublisherOwners
 from forebay.store.broker.stream_publisher import MAX_PUBLISHER_LENGTH
 from forebay.store.queueing.publishing.messages import PublishBatch

@@ -14,10 +14,10 @@ from typing import NamedTuple, Protocol
 
 from google.protobuf.message import Message
 
-from forebay.runtime.errors import AbortedError, invalid_field
+from forebay.common.errors import AbortedError, invalid_field
+from forebay.common.turns import map_in_turns
 from forebay.runtime.grpc.response_size import BATCH_BYTES, batches
 from forebay.store.broker.listing import Key, Listing
-from forebay.util.turns import map_in_turns
 
 MAX_PAGE_SIZE = 5000
 _THIS_PROCESS = secrets.token_hex(8)

@@ -6,10 +6,10 @@ from contextlib import suppress
 from google.protobuf.message import DecodeError
 
 from forebay.api.queue_settings import MAX_DELAY_MS
+from forebay.common.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError, invalid_field
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import MigrationOctets
-from forebay.protocols.copy_keys import copies_of
-from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError, invalid_field
+from forebay.protocols.store.copy_keys import copies_of
 from forebay.store.amqp_codec.edited_fields import apply_edits
 from forebay.store.amqp_codec.errors import AmqpError
 from forebay.store.amqp_codec.frames import CONTENT, FRAME_MAX

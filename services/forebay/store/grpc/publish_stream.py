@@ -5,8 +5,8 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from operator import attrgetter
 from traceback import clear_frames
 
+from forebay.common.errors import ServiceError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.flag import Flag
 from forebay.runtime.grpc.response_size import split
 from forebay.store.budgets.intake import Intake

@@ -2,13 +2,13 @@
 
 import asyncio
 
+from forebay.common.cancellation import shielded
+from forebay.common.errors import NotFoundError, invalid_field
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import NotFoundError, invalid_field
+from forebay.protocols.store.reply_queues import DIRECT_REPLY_TO, reply_queue_name
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.session import Session
-from forebay.util.cancellation import shielded
-from forebay.util.qualified_names import qualify, split
-from forebay.util.reply_queues import DIRECT_REPLY_TO, reply_queue_name
 
 KEY_BYTES = range(16, 65)
 

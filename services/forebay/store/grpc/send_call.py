@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator, Callable
 
 from google.protobuf.message import DecodeError
 
+from forebay.common.errors import InvalidArgumentError, ServiceError, UnavailableError, invalid_field
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError, ServiceError, UnavailableError, invalid_field
 from forebay.store.broker.publisher_owners import PublisherOwners
 from forebay.store.broker.session import Session
 from forebay.store.broker.shared_publisher import SharedPublisher

@@ -8,13 +8,14 @@ from typing import TYPE_CHECKING, Any
 
 import grpc
 
+from forebay.common.errors import UnavailableError, invalid_field
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.lifecycle.losses import Loss
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceServicer as GeneratedServicer
 from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_server
-from forebay.protocols.failures import ErrorSummary
-from forebay.protocols.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES
-from forebay.runtime.errors import UnavailableError, invalid_field
+from forebay.protocols.store.failures import ErrorSummary
+from forebay.protocols.store.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES
 from forebay.runtime.grpc.first_request import read_first_request
 from forebay.runtime.grpc.handlers import send_heartbeats
 from forebay.runtime.grpc.interceptor import current_client
@@ -43,7 +44,6 @@ from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.tenancy import repairs
 from forebay.store.tenancy.streams import counted_stream
 from forebay.store.tenancy.usage import list_usage
-from forebay.util.qualified_names import DEFAULT_HOST
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Handler

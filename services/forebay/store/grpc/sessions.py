@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import Any, Protocol
 
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
 from forebay.store.broker.listing import Listing
 from forebay.store.broker.session import Session

@@ -4,8 +4,8 @@ import asyncio
 import time
 from collections.abc import AsyncGenerator
 
+from forebay.common.errors import ResourceExhaustedError, ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ResourceExhaustedError, ServiceError
 from forebay.runtime.flag import Flag
 from forebay.store.access.principal import Principal
 from forebay.store.broker.queue import Queue

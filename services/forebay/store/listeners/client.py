@@ -4,8 +4,8 @@ import asyncio
 from abc import ABC, abstractmethod
 from typing import NamedTuple, Protocol
 
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
 from forebay.store.access.principal import Principal
 
 CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2400

@@ -19,9 +19,8 @@ import structlog
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.api.v1alpha1.store import MQTT_LISTENERS
-from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import (
+from forebay.common.clock import Clock
+from forebay.common.errors import (
     NotFoundError,
     PermissionDeniedError,
     ResourceExhaustedError,
@@ -29,11 +28,13 @@ from forebay.runtime.errors import (
     UnauthenticatedError,
     UnavailableError,
 )
+from forebay.common.network.address import Address
+from forebay.common.plurals import Count
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.connections import connection_limit
 from forebay.runtime.grpc.interceptor import caller_of, certificate_of
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.socket_context import SocketContext
-from forebay.runtime.network.address import Address
 from forebay.runtime.security.peer_certificates import PeerCertificate
 from forebay.store.access.authenticator import Authenticator, LoopbackOnlyError
 from forebay.store.access.fleet import NO_ENTRY
@@ -47,7 +48,6 @@ from forebay.store.listeners.client import CHANNEL_BYTES, CONSUMER_BYTES, ORIGIN
 from forebay.store.listeners.events import MAX_MESSAGE_LENGTH, ClientEvents
 from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_anchor
 from forebay.store.listeners.usage import ConnectionUsage
-from forebay.util.plurals import Count
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.handlers import Context

@@ -8,12 +8,12 @@ from contextlib import suppress
 from functools import partial
 from urllib.parse import unquote
 
+from forebay.common.errors import AddressError, ServiceError, UnauthenticatedError, UnavailableError
+from forebay.common.grpc.login_metadata import read_credentials, read_virtual_host
+from forebay.common.network.address import Address, parse_address
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import AddressError, ServiceError, UnauthenticatedError, UnavailableError
 from forebay.runtime.grpc.interceptor import Logins, current_call
-from forebay.runtime.grpc.login_metadata import read_credentials, read_virtual_host
 from forebay.runtime.grpc.open_calls import OpenCall
-from forebay.runtime.network.address import Address, parse_address
 from forebay.runtime.security.access import HEALTH
 from forebay.store.access.grpc_callers import SERVICE, GrpcCallers, check_user_method, user_changed
 from forebay.store.access.user import User

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from forebay.runtime.network.address import Address
+from forebay.common.network.address import Address
 
 _DEFAULT_PORTS = {"http": 80, "https": 443}
 

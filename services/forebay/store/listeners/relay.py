@@ -14,13 +14,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import cast
 
+from forebay.common.cancellation import shielded
+from forebay.common.errors import PermissionDeniedError, ServiceError
+from forebay.common.network.address import Address, parse_address
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import PermissionDeniedError, ServiceError
-from forebay.runtime.network.address import Address, parse_address
 from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.relay_probe import RUN_BYTES, UNKNOWN_RUN, RelayProbe, run_of
 from forebay.store.replication.cluster import Cluster
-from forebay.util.cancellation import shielded
 
 NONCE_BYTES = KEY_BYTES = SIGNATURE_BYTES = 32
 CLAIM = struct.Struct(f"!16p56p{RUN_BYTES}sH")

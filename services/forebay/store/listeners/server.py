@@ -14,14 +14,14 @@ import structlog
 from forebay.api.access.series import ClientSeries
 from forebay.api.v1alpha1 import Store, WsListener
 from forebay.api.v1alpha1.store import MQTT_LISTENERS
-from forebay.protocols.referrals import NO_PRIMARY
+from forebay.common.errors import FieldError, FieldViolation, ServiceError, UnavailableError
+from forebay.common.network.address import Address, parse_address
+from forebay.protocols.store.referrals import NO_PRIMARY
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import FieldError, FieldViolation, ServiceError, UnavailableError
 from forebay.runtime.grpc.server import GrpcSettings
 from forebay.runtime.grpc.stream_monitor import MIN_UNREAD
 from forebay.runtime.memory import PROCESS, headroom
 from forebay.runtime.network.acceptor import BACKLOG, Acceptor, attach, bind, peer_address
-from forebay.runtime.network.address import Address, parse_address
 from forebay.runtime.network.dual_stack import EVERYWHERE, localhost_socket
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor

@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from forebay.api.access.series import ClientSeries
+from forebay.common.errors import CertificateError, FieldError
+from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory, expiry_of
+from forebay.common.security.tls import listener_context, select_by_name, verify_clients
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import CertificateError, FieldError
 from forebay.runtime.grpc.socket_context import certificate_chain
-from forebay.runtime.security.certificates import AUTHORITIES, CHAIN, KEY, CertificateDirectory, expiry_of
 from forebay.runtime.security.peer_certificates import CertificateChecker, der_certificates
-from forebay.runtime.security.tls import listener_context, select_by_name, verify_clients
 
 if TYPE_CHECKING:
     from datetime import datetime

@@ -2,11 +2,11 @@
 
 from collections import Counter
 
-from forebay.runtime.errors import ResourceExhaustedError
+from forebay.common.errors import ResourceExhaustedError
+from forebay.common.plurals import Count
 from forebay.store.access.user import User
 from forebay.store.budgets.memory_budget import MemoryQuota, Owner
 from forebay.store.budgets.quotas import Quota
-from forebay.util.plurals import Count
 
 
 class ConnectionUsage:

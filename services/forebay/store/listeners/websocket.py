@@ -16,8 +16,8 @@ from wsproto.frame_protocol import CloseReason
 from wsproto.handshake import H11Handshake
 from wsproto.utilities import RemoteProtocolError
 
+from forebay.common.errors import ServiceError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.store.listeners.client import ORIGIN_REFUSED, ClientProtocol
 from forebay.store.listeners.connections import Connection
 from forebay.store.listeners.origins import trust_of

@@ -7,13 +7,13 @@ import json
 from http import HTTPStatus
 from urllib.parse import quote
 
+from forebay.common.errors import invalid_field
+from forebay.common.qualified_names import qualify
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import invalid_field
 from forebay.store.broker import arguments
 from forebay.store.management.exchanges import BETWEEN, is_to_exchange, named_binding, properties_key
 from forebay.store.management.routes import Reply, Request, Route, flag
 from forebay.store.tenancy import repairs
-from forebay.util.qualified_names import qualify
 
 DONE, CREATED = Reply(HTTPStatus.NO_CONTENT), Reply(HTTPStatus.CREATED)
 

@@ -3,11 +3,11 @@
 from collections import defaultdict
 from collections.abc import AsyncIterator
 
+from forebay.common.turns import in_turns
 from forebay.store.listeners.client import ChannelStatus
 from forebay.store.listeners.connections import Connection, Connections
 from forebay.store.management.node import NODE
 from forebay.store.management.routes import Json, Request, Route
-from forebay.util.turns import in_turns
 
 ConsumerKey = tuple[str, str, str]
 """Identifies a consumer by the client's address, the queue and the consumer tag."""

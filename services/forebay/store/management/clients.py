@@ -5,8 +5,8 @@ from functools import partial
 from http import HTTPStatus
 
 from forebay.api.v1alpha1.storeuser import UserTag
+from forebay.common.errors import NotFoundError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import NotFoundError
 from forebay.store.access.user import User
 from forebay.store.listeners.connections import Connection, Connections
 from forebay.store.management.node import NODE

@@ -6,13 +6,13 @@ from functools import partial
 from hashlib import sha256
 from urllib.parse import quote
 
-from forebay.runtime.errors import NotFoundError
+from forebay.common.errors import NotFoundError
+from forebay.common.qualified_names import qualify, split
+from forebay.common.turns import map_in_turns
 from forebay.store.broker import arguments
 from forebay.store.management.queues import visible_queue
 from forebay.store.management.routes import Json, Request, Route
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-from forebay.util.qualified_names import qualify, split
-from forebay.util.turns import map_in_turns
 
 BETWEEN = "bindings/{host}/e/{source}/{kind}/{name}"
 """The path of the bindings from one exchange to one queue or exchange."""

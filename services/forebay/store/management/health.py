@@ -3,14 +3,14 @@
 import time
 from http import HTTPStatus
 
+from forebay.common.errors import invalid_field
+from forebay.common.qualified_names import split
+from forebay.common.turns import in_turns
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import invalid_field
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.connections import Connections
 from forebay.store.management.node import NODE, Node, check_node, describe_listeners
 from forebay.store.management.routes import Json, Reply, Request, Route
-from forebay.util.qualified_names import split
-from forebay.util.turns import in_turns
 
 DAY_SECONDS = 86_400
 UNIT_DAYS = {"days": 1, "weeks": 7, "months": 31, "years": 365}

@@ -4,7 +4,7 @@ import math
 from collections.abc import Mapping
 from typing import Any
 
-from forebay.runtime.errors import InvalidArgumentError, invalid_field
+from forebay.common.errors import InvalidArgumentError, invalid_field
 from forebay.store.access.patterns import compile_once
 from forebay.store.management.routes import Json, flag
 

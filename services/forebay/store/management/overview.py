@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from forebay.api.v1alpha1.store import VirtualHostLimits
-from forebay.runtime.errors import NotFoundError
+from forebay.common.errors import NotFoundError
 from forebay.store.broker.broker import Broker
 from forebay.store.management.clients import ClientReports
 from forebay.store.management.node import NODE, Node, describe_contexts, describe_listeners

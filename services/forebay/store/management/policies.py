@@ -4,7 +4,7 @@ from functools import partial
 
 from pydantic.alias_generators import to_snake
 
-from forebay.runtime.errors import NotFoundError
+from forebay.common.errors import NotFoundError
 from forebay.store.management.routes import Json, Request, Route
 
 

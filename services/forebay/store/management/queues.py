@@ -8,8 +8,9 @@ from typing import TypeVar
 
 from forebay.api.queue_settings import BY_ARGUMENT
 from forebay.api.v1alpha1.storeuser import UserTag
+from forebay.common.errors import NotFoundError
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import NotFoundError
 from forebay.store.access.principal import Permission
 from forebay.store.broker import arguments
 from forebay.store.broker.broker import Broker
@@ -21,7 +22,6 @@ from forebay.store.management.node import NODE
 from forebay.store.management.rates import Rates
 from forebay.store.management.routes import Json, Reply, Request, Route
 from forebay.store.queueing.spec import QueueSpec
-from forebay.util.qualified_names import qualify, split
 
 T = TypeVar("T")
 QUEUES_PER_TURN = 200

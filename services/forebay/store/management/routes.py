@@ -5,9 +5,9 @@ from http import HTTPStatus
 from typing import Any, NamedTuple
 
 from forebay.api.v1alpha1.storeuser import UserTag
-from forebay.runtime.errors import invalid_field
+from forebay.common.errors import invalid_field
+from forebay.common.qualified_names import qualify, split
 from forebay.store.broker.session import Session
-from forebay.util.qualified_names import qualify, split
 
 DEFAULT_EXCHANGE = "amq.default"
 """The name that stands for the default exchange, whose own name is empty, in a URL path."""

@@ -17,8 +17,8 @@ from aiohttp import hdrs, web
 from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
+from forebay.common import errors
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import errors
 from forebay.runtime.grpc.interceptor import to_service_error
 from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.store.access.principal import Principal

@@ -8,8 +8,9 @@ from typing import get_args
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
+from forebay.common.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError, NotFoundError
+from forebay.common.qualified_names import qualify
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, FieldViolation, InvalidArgumentError, NotFoundError
 from forebay.store.access.principal import Principal
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.listing import Listing
@@ -26,7 +27,6 @@ from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.packets import MAX_CLIENT_ID_BYTES
 from forebay.store.mqtt.wire.topics import Filter, swap_separators
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
-from forebay.util.qualified_names import qualify
 
 LISTED_FILTERS = 20
 

@@ -5,8 +5,9 @@ from collections.abc import Callable
 from typing import Literal
 
 from forebay.api.v1alpha1 import BacklogOverflow, MqttSettings
+from forebay.common.clock import Clock, wall_ms
+from forebay.common.qualified_names import split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.monitoring.throttled_log import NoticeLog
 from forebay.store.broker.mqtt_log import with_log
 from forebay.store.broker.table import Table
@@ -16,7 +17,6 @@ from forebay.store.budgets.quotas import Quotas
 from forebay.store.mqtt.quotas import MqttQuotas
 from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.messages import ClientKey
-from forebay.util.qualified_names import split
 
 Drop = Literal[
     "session-limit", "backlog-limit", "session-ended", "expired", "too-large", "not-authorized", "offline", "unrouted",

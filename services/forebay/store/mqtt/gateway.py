@@ -3,7 +3,9 @@
 These are retained messages, and forwarded messages that carry the details of their original MQTT sender.
 """
 
+from forebay.common.qualified_names import split
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.store.topics import swap_separators
 from forebay.store.broker.arguments import invalid
 from forebay.store.mqtt.server import MqttServer
 from forebay.store.mqtt.wire.errors import MqttError
@@ -11,8 +13,6 @@ from forebay.store.mqtt.wire.fields import P, Reader, with_length
 from forebay.store.mqtt.wire.packets import FORWARDED, MAX_CLIENT_ID_BYTES
 from forebay.store.mqtt.wire.topics import MAX_BYTES, MAX_LEVELS, check_topic, is_topic
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
-from forebay.util.qualified_names import split
-from forebay.util.topics import swap_separators
 
 
 class Gateway:

@@ -6,9 +6,9 @@ from contextlib import suppress
 from itertools import count
 
 from forebay.api.v1alpha1 import MqttSettings
+from forebay.common.clock import Clock
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import UnavailableError
 from forebay.runtime.tasks import Supervisor
 from forebay.store.access.principal import Principal
 from forebay.store.broker.broker import CLOSE_SECONDS, Broker

@@ -10,7 +10,7 @@ import re2
 
 from forebay.api.queue_settings import POLICY_SETTINGS, Settings, from_fields, to_definition
 from forebay.api.v1alpha1 import PolicyTarget, StorePolicy, StorePolicySpec
-from forebay.runtime.errors import FieldError
+from forebay.common.errors import FieldError
 
 SET_BYTES = 1 << 20
 """Maximum bytes of memory for one set of patterns that are matched together."""

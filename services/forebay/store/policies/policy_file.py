@@ -10,8 +10,8 @@ from pathlib import Path
 import structlog
 
 from forebay.api.v1alpha1 import StorePolicy
+from forebay.common.errors import FieldError
 from forebay.msgstore import MessageStoreError, RealDisk, replace
-from forebay.runtime.errors import FieldError
 from forebay.store.policies.matching import Policy
 
 log = structlog.stdlib.get_logger(__name__)

@@ -9,13 +9,13 @@ from typing import Any, NamedTuple
 from forebay.api.queue_settings import POLICY_SETTINGS, Settings, complete, to_definition
 from forebay.api.v1alpha1 import PolicyTarget, StoreSpec
 from forebay.api.v1alpha1.store import QueueDefaults, QueueType
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.policies.claimed import claimed_settings
 from forebay.store.policies.matching import Policy, PolicyMatcher
 from forebay.store.policies.precedence import Source, is_unlimited, resolve
 from forebay.store.queueing.publishing.topology import ExchangeSpec
 from forebay.store.queueing.spec import QueueSpec, default_overflow
-from forebay.util.qualified_names import qualify, split
 
 ARGUMENT = "argument"
 RESOURCE = "resource"

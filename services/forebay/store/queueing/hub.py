@@ -22,18 +22,20 @@ from google.protobuf.message import DecodeError
 
 from forebay.api.queue_settings import IMMUTABLE
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.msgstore import MessageStoreError
-from forebay.msgstore.damage_log import message_place
-from forebay.msgstore.queue_index.records import EMBED_BELOW
-from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock, wall_ms
-from forebay.runtime.errors import (
+from forebay.common.clock import Clock, wall_ms
+from forebay.common.errors import (
     FailedPreconditionError,
     FieldViolation,
     NotFoundError,
     Resource,
     UnavailableError,
 )
+from forebay.common.qualified_names import qualify, split
+from forebay.common.turns import in_turns
+from forebay.msgstore import MessageStoreError
+from forebay.msgstore.damage_log import message_place
+from forebay.msgstore.queue_index.records import EMBED_BELOW
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.memory import PROCESS, ProcessMemory, resident_bytes
 from forebay.runtime.monitoring.throttled_log import NoticeLog
 from forebay.runtime.tasks import Supervisor
@@ -58,8 +60,6 @@ from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.replication.minimum_replicas import MinimumReplicas
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.storage import Storage, StoredQueue
-from forebay.util.qualified_names import qualify, split
-from forebay.util.turns import in_turns
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from forebay.common.plurals import Count
 from forebay.store.queueing.spec import QueueSpec
-from forebay.util.plurals import Count
 
 
 class QueueDepth(NamedTuple):

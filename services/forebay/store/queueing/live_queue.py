@@ -24,10 +24,10 @@ from typing import NamedTuple
 
 import structlog
 
+from forebay.common.clock import Clock
+from forebay.common.errors import UnavailableError
 from forebay.msgstore.wal.logged_index import LoggedIndex
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import UnavailableError
 from forebay.runtime.flag import Flag
 from forebay.runtime.grpc.response_size import exceeds_receive_limit
 from forebay.runtime.monitoring.throttled_log import NoticeLog

@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 from forebay.msgstore.queue_index.marks import REMOVED
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.failures import MAX_ERROR_BYTES, MAX_NAME_BYTES, clip
+from forebay.protocols.store.failures import MAX_ERROR_BYTES, MAX_NAME_BYTES, clip
 from forebay.store.backing.incarnation import NOT_A_GAP
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.protocol import BackingQueue

@@ -4,9 +4,9 @@ from contextlib import closing
 from dataclasses import replace
 from enum import Enum
 
+from forebay.common.errors import FieldError
 from forebay.msgstore import Disk, QueueIndex
 from forebay.msgstore.wal.logged_index import LoggedIndex
-from forebay.runtime.errors import FieldError
 from forebay.runtime.tasks import in_thread
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.queue_directory import erase, index_directories, queue_path, stored_max_priority

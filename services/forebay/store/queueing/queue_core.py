@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Sequence
 
-from forebay.runtime.clock import Clock, wall_ms
+from forebay.common.clock import Clock, wall_ms
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.registry import BUILT_IN

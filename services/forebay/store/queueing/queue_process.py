@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import FailedPreconditionError, NotFoundError, Resource, ServiceError, UnavailableError
 from forebay.msgstore import MessageStoreError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.backoff import BackoffSettings
-from forebay.runtime.errors import FailedPreconditionError, NotFoundError, Resource, ServiceError, UnavailableError
 from forebay.runtime.flag import Flag
 from forebay.runtime.grpc.response_size import BATCH_BYTES, receive_limit
 from forebay.runtime.tasks import Supervisor, in_thread

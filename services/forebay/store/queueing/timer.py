@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 from math import inf
 
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
 
 SLACK = 0.001
 """Seconds by which the timer may fire late, to avoid rescheduling for a barely earlier deadline."""

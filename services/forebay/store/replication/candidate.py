@@ -7,8 +7,8 @@ from uuid import uuid4
 
 import structlog
 
+from forebay.common.errors import FailedPreconditionError, LeaseError, UnavailableError
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, LeaseError, UnavailableError
 from forebay.store.replication import election
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.election import Decision

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 import grpc
 from grpc.aio import AioRpcError
 
+from forebay.common.grpc.cancellation import cancellable
+from forebay.common.grpc.channel import ClientChannel
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
-from forebay.runtime.grpc.cancellation import cancellable
-from forebay.runtime.grpc.channel import ClientChannel
 from forebay.store.replication.lease import StoreLease
 
 REPLICATE = f"/{pb.DESCRIPTOR.services_by_name['MirrorService'].full_name}/Replicate"

@@ -18,11 +18,11 @@ are:
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
+from forebay.common.plurals import Count
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.store.replication.history import Point, history_of, lacks, last_confirmed
 from forebay.store.replication.lease import LeaseState, Position
 from forebay.store.replication.primary.disk_monitor import FAILING_SECONDS, FASTER
-from forebay.util.plurals import Count
 
 
 class Decision(NamedTuple):

@@ -5,8 +5,8 @@ The Lease records the primary, its election term (epoch) and the in-sync replica
 
 from typing import Any, NamedTuple
 
+from forebay.common.clock import Clock
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.clock import Clock
 from forebay.runtime.leases.kube_lease import MISSING, NOTE, KubeLease, Requests, transitions
 
 CLUSTER = "forebay.dev/cluster"

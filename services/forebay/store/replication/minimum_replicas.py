@@ -11,8 +11,8 @@ from collections.abc import Callable
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
 
 log = structlog.stdlib.get_logger(__name__)
 

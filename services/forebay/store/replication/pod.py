@@ -8,12 +8,13 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 
 from forebay.api.v1alpha1 import AccessRule, StoreSpec
 from forebay.api.v1alpha1.store import FsyncMode
+from forebay.common.clock import Clock
+from forebay.common.errors import UnavailableError
+from forebay.common.plurals import Count
 from forebay.lifecycle.report import NAMES_SHOWN
 from forebay.lifecycle.set_aside import SetAside
 from forebay.pb.store.v1.store_pb2 import MirrorComparison
-from forebay.protocols.referrals import ADDRESS, NO_PRIMARY, NOT_PRIMARY
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import UnavailableError
+from forebay.protocols.store.referrals import ADDRESS, NO_PRIMARY, NOT_PRIMARY
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import finished
 from forebay.store.budgets.memory_shares import MemoryShares
@@ -27,7 +28,6 @@ from forebay.store.replication.mirror.volume import Volume, boot_id
 from forebay.store.replication.primary.damage_survey import unrepaired
 from forebay.store.replication.primary.in_sync import MAX_WINDOW_BYTES
 from forebay.store.replication.primary.role import Primary, ServiceLinks
-from forebay.util.plurals import Count
 
 log = structlog.stdlib.get_logger(__name__)
 

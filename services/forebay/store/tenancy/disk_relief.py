@@ -19,8 +19,8 @@ from typing import NamedTuple, Protocol
 
 import structlog
 
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import UnavailableError
+from forebay.common.clock import Clock
+from forebay.common.errors import UnavailableError
 from forebay.store.tenancy.shortage import Space, divide
 from forebay.store.tenancy.undo_space import UndoSpace
 

@@ -9,7 +9,8 @@ from math import inf
 
 import structlog
 
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
+from forebay.common.qualified_names import split
 from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.publish_gate import PublishGate
 from forebay.store.broker.records import DELAYED_BYTES, SINGLE
@@ -24,7 +25,6 @@ from forebay.store.queueing.publishing.router import DELAYED, Admitted
 from forebay.store.tenancy.disk_relief import DiskRelief
 from forebay.store.tenancy.shortage import LOW, FreeSpace, Space
 from forebay.store.tenancy.undo_space import UndoSpace
-from forebay.util.qualified_names import split
 
 log = structlog.stdlib.get_logger(__name__)
 

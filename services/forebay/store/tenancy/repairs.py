@@ -4,8 +4,8 @@ When an ordinary client deletes something that does not exist, the call succeeds
 instead, so that the administrator notices a typo.
 """
 
+from forebay.common.errors import NotFoundError, PermissionDeniedError, UnavailableError, invalid_field
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import NotFoundError, PermissionDeniedError, UnavailableError, invalid_field
 from forebay.store.access.principal import Permission
 from forebay.store.broker.arguments import binding_of, describe
 from forebay.store.broker.session import Session

@@ -7,7 +7,7 @@ share of the maximum number of streams.
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from forebay.runtime.errors import ResourceExhaustedError
+from forebay.common.errors import ResourceExhaustedError
 from forebay.runtime.grpc.interceptor import current_client, current_tenant
 from forebay.store.access.principal import Principal
 from forebay.store.budgets.memory_budget import Owner

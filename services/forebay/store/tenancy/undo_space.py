@@ -8,13 +8,13 @@ from typing import NamedTuple
 
 from prometheus_client.metrics_core import GaugeMetricFamily, Metric
 
+from forebay.common.clock import Clock
+from forebay.common.errors import ServiceError
+from forebay.common.qualified_names import split
 from forebay.lifecycle.manager import LifecycleManager
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import ServiceError
 from forebay.runtime.tasks import finished
 from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.storage import StoredQueue
-from forebay.util.qualified_names import split
 
 MEASURE_SECONDS = 2.0
 RETRY_SECONDS = 2.0

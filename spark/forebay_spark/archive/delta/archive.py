@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
-from forebay.api.table_schema import format_schema
+from forebay.api.jobs.table_schema import format_schema
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.delta.ledger import DeltaLedger, TableCommits
 from forebay_spark.archive.delta.log import DeltaLog, create_table

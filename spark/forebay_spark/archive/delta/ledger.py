@@ -23,7 +23,7 @@ from deltalake import DeltaTable
 from deltalake.transaction import AddAction
 
 from forebay.api.quantities import format_duration
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from forebay_spark.archive.delta.actions import add_action
 from forebay_spark.archive.delta.audit import Audit
 from forebay_spark.archive.delta.commit_group import CommitGroup, Submission

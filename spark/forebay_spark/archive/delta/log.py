@@ -23,8 +23,8 @@ from deltalake import CommitProperties, DeltaTable, Schema, Transaction
 from deltalake.exceptions import CommitFailedError, DeltaError
 from deltalake.transaction import AddAction, create_table_with_add_actions
 
-from forebay.api.table_schema import Column
-from forebay.runtime import ForebayError
+from forebay.api.jobs.table_schema import Column
+from forebay.common.errors import ForebayError
 from forebay_spark.archive.columns import PARTITION_COLUMNS, full_schema
 from forebay_spark.archive.delta.actions import Entry, append_entries, commit_entry, metadata_entry
 from forebay_spark.archive.delta.commit_copies import CommitCopies

@@ -16,7 +16,7 @@ from typing import NamedTuple
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from forebay_spark.archive.delta.actions import Entry, add_entry, logged_path, remove_entry
 from forebay_spark.archive.delta.log import Revision
 from forebay_spark.archive.delta.properties import retention

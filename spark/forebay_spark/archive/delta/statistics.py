@@ -13,7 +13,7 @@ import msgspec
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 
-from forebay.api.table_schema import column_name
+from forebay.api.jobs.table_schema import column_name
 from forebay_spark.archive.columns import TIMESTAMP, file_schema
 
 STATISTICS_PROPERTY = "delta.dataSkippingStatsColumns"

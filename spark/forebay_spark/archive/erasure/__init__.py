@@ -6,7 +6,7 @@ Matching rows are also deleted from the separate files that hold rows which viol
 import logging
 from typing import TYPE_CHECKING
 
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 from forebay_spark.errors import MissedRowsError, OptionError, SparkCancelledError
 from forebay_spark.runtime.locations import Location
 

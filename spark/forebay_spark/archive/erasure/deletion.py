@@ -22,7 +22,7 @@ from uuid import uuid4
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
 
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 from forebay_spark.archive.conditions.evaluation import Condition
 from forebay_spark.archive.delta.actions import change_data_entry
 from forebay_spark.archive.delta.log import DeltaLog, Revision

@@ -19,7 +19,7 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
-from forebay.api.table_schema import Column
+from forebay.api.jobs.table_schema import Column
 from forebay_spark.archive.columns import TABLE_SCHEMA, conform_array, typed_schema
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.scanning import scan

@@ -9,7 +9,7 @@ from functools import cached_property
 
 from deltalake import DeltaTable
 
-from forebay.util.plurals import Count
+from forebay.common.plurals import Count
 from forebay_spark.archive.conditions.evaluation import CheckedCondition
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination

@@ -16,9 +16,9 @@ from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
-from forebay.api.table_schema import HIGH_MISFIT_PERCENT
+from forebay.api.jobs.table_schema import HIGH_MISFIT_PERCENT
+from forebay.common.errors import ForebayError, ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import ForebayError, ServiceError
 from forebay_spark.archive.cleared_gaps import ClearedGaps
 from forebay_spark.archive.destination import Archive, Count, Destination, Ledger, RulesChangedError
 from forebay_spark.archive.files import DataFile, verify_files

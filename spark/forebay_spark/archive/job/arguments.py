@@ -3,9 +3,9 @@
 from argparse import ArgumentTypeError, Namespace
 from zoneinfo import ZoneInfo
 
-from forebay.api.message_type import MAX_DESCRIPTOR_SET_BYTES, load_message_type
-from forebay.api.table_schema import MAX_MESSAGE_DEPTH, MIN_MESSAGE_DEPTH, Column, parse_schema
-from forebay.util.spark_options import INLINE_PREFIX
+from forebay.api.jobs.message_type import MAX_DESCRIPTOR_SET_BYTES, load_message_type
+from forebay.api.jobs.spark_options import INLINE_PREFIX
+from forebay.api.jobs.table_schema import MAX_MESSAGE_DEPTH, MIN_MESSAGE_DEPTH, Column, parse_schema
 from forebay_spark.archive.schemas.history import BodySchema
 from forebay_spark.connector.options import parse_count
 from forebay_spark.errors import OptionError

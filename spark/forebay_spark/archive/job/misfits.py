@@ -1,6 +1,6 @@
 """Tracks what fraction of a queue's recently archived messages do not fit the table's schema."""
 
-from forebay.api.table_schema import misfit_percent
+from forebay.api.jobs.table_schema import misfit_percent
 
 WINDOW_ROWS = 1000
 

@@ -15,11 +15,11 @@ from typing import Literal
 
 from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, generate_latest
 
-from forebay.api.archive_job import archive_metrics
+from forebay.api.jobs.archive_job import archive_metrics
 from forebay.api.v1alpha1.status import MAX_ARCHIVE_ERROR, ArchiveProgress, ArchiveQueueProgress
-from forebay.runtime.errors import AddressError
+from forebay.common.errors import AddressError
+from forebay.common.network.address import Address, parse_address
 from forebay.runtime.monitoring.metrics import LoopCollector
-from forebay.runtime.network.address import Address, parse_address
 from forebay_spark.archive.job.status import ArchiveStatus, StatusCallback
 from forebay_spark.errors import OptionError
 

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from forebay_spark.archive.job.archiver import ArchiveRun, QueueArchiver
 from forebay_spark.archive.job.status import COUNTER_NAMES, ArchiveStatus, QueueStatus, StatusCallback
 from forebay_spark.archive.sources import Source

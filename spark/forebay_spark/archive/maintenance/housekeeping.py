@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from forebay_spark.archive.columns import LEVEL_BITS, file_schema
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.delta.rewrites import Replacement, Rewrite, in_waves

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable, Schema
 
-from forebay.runtime import ForebayError
+from forebay.common.errors import ForebayError
 from forebay_spark.archive.columns import file_schema, holds, optional_fields
 from forebay_spark.archive.delta.actions import Entry, metadata_entry
 from forebay_spark.archive.delta.log import DeltaLog, Revision

@@ -16,7 +16,7 @@ from pyspark.sql import functions as sql
 from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import DataType, FractionalType, IntegralType
 
-from forebay.api.table_schema import TIME_TYPES, ColumnType, names_in
+from forebay.api.jobs.table_schema import TIME_TYPES, ColumnType, names_in
 from forebay_spark.archive.columns import conform, with_optional_fields
 from forebay_spark.archive.delta.protocol import quoted
 from forebay_spark.archive.schemas.rows import KEPT, REJECTED, STORED_PREFIX, UNSET_PREFIX, TableRows

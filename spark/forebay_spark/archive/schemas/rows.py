@@ -14,8 +14,8 @@ import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
-from forebay.api.message_type import MessageType
-from forebay.api.table_schema import Column
+from forebay.api.jobs.message_type import MessageType
+from forebay.api.jobs.table_schema import Column
 from forebay_spark.archive.columns import arrow_type, conform_array, utc_dates, with_columns, with_optional_fields
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.schemas.kept_values import has_default, keep_values

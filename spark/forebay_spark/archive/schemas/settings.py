@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
+from forebay.api.jobs.table_schema import Column, check_event_time
 from forebay.api.quantities import format_duration, parse_duration
-from forebay.api.table_schema import Column, check_event_time
 from forebay_spark.archive.columns import TABLE_SCHEMA, arrow_type
 from forebay_spark.archive.delta.properties import (
     DEFAULT_RETENTION,

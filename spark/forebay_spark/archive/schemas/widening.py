@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.api.table_schema import ColumnType
+from forebay.api.jobs.table_schema import ColumnType
 from forebay_spark.archive.columns import arrow_type, holds
 
 _INTEGER_DIGITS = {pa.int8(): 3, pa.int16(): 5, pa.int32(): 10, pa.int64(): 19}

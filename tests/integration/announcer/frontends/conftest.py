@@ -12,7 +12,7 @@ from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.frontends.udp_handler import UdpHandler
 from forebay.announcer.frontends.udp_server import UdpServer
 from forebay.announcer.wire.connection_id import ConnectionIds
-from forebay.runtime import Address
+from forebay.common.network.address import Address
 from forebay.runtime.grpc.refusals import Refusals
 from support.announcer.swarms import make_announce_handler
 from support.common.fake_clock import FakeClock, settle

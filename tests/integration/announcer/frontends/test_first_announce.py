@@ -10,7 +10,8 @@ import pytest
 from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from forebay.announcer.tracker import Tracker
 from forebay.api.v1alpha1 import AnnouncerSpec
-from forebay.runtime import Supervisor, SystemClock
+from forebay.common.clock import SystemClock
+from forebay.runtime import Supervisor
 from support.announcer import announce_client
 from support.announcer.announce_requests import announce, client_announce, padded_id
 from support.announcer.dispatcher_harness import failure, spec

@@ -10,7 +10,8 @@ from forebay.announcer.frontends.http_connection import READ_BYTES
 from forebay.announcer.frontends.http_server import HttpLimits, HttpServer
 from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.wire.bencode import decode
-from forebay.runtime import Address, AddressError
+from forebay.common.errors import AddressError
+from forebay.common.network.address import Address
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.network.acceptor import BATCH
 from support.announcer.swarms import NOW, announce, split

@@ -4,7 +4,8 @@ from struct import pack, unpack
 import pytest
 
 from forebay.announcer.frontends.udp_server import UdpServer
-from forebay.runtime import Address, AddressError
+from forebay.common.errors import AddressError
+from forebay.common.network.address import Address
 from support.announcer.swarms import padded_id, split
 from support.common.eventually import eventually
 

@@ -14,8 +14,8 @@ from forebay.announcer.frontends.udp_handler import UdpHandler
 from forebay.announcer.frontends.udp_server import UdpServer
 from forebay.announcer.persistence import overflow_stream
 from forebay.announcer.wire.connection_id import ConnectionIds
+from forebay.common.network.address import Address
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from forebay.runtime import Address
 from support.announcer.persisted_jobs import loaded, run_incarnation
 from support.announcer.swarms import make_announce_handler
 from support.common.eventually import eventually

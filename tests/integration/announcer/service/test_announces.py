@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from forebay.runtime import InvalidArgumentError, UnavailableError
+from forebay.common.errors import InvalidArgumentError, UnavailableError
 from support.announcer import announce_client
 from support.announcer.announce_requests import announce, client_announce, get, padded_id
 from support.announcer.trackers import V4

@@ -4,8 +4,8 @@ import socket
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError, NotFoundError
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-from forebay.runtime import FailedPreconditionError, NotFoundError
 from support.announcer.announce_requests import announce, padded_id
 from support.announcer.trackers import V4
 from support.common.eventually import eventually

@@ -7,7 +7,7 @@ import uvloop
 
 from forebay.announcer.upstream.http_upstream import HttpUpstream
 from forebay.announcer.upstream.udp_upstream import UdpUpstream
-from forebay.runtime import SystemClock
+from forebay.common.clock import SystemClock
 from support.announcer.trackers import HttpTracker, UdpTracker
 
 

@@ -13,7 +13,8 @@ from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.swarms.swarm_table import SwarmLimits
 from forebay.announcer.tracker import Tracker
 from forebay.api.v1alpha1 import AnnouncerSpec
-from forebay.runtime import Supervisor, SystemClock
+from forebay.common.clock import SystemClock
+from forebay.runtime import Supervisor
 from forebay.runtime.memory import PROCESS, Pressure
 from support.announcer.trackers import HttpTracker, bencoded_reply
 from support.common.eventually import eventually

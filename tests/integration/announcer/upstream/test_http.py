@@ -12,7 +12,7 @@ from cryptography.x509 import IPAddress
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.http_upstream import HttpUpstream
-from forebay.runtime import SystemClock
+from forebay.common.clock import SystemClock
 from support.announcer import trackers
 from support.announcer.dispatcher_harness import announce, padded_id, spec
 from support.announcer.trackers import V4, V6, HttpTracker, Reply, bencode

@@ -9,7 +9,7 @@ from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
 from forebay.announcer.upstream import udp_channel
 from forebay.announcer.upstream.udp_messages import connection_id
 from forebay.announcer.upstream.upstreams import UpstreamClient
-from forebay.runtime import SystemClock
+from forebay.common.clock import SystemClock
 from support.announcer.dispatcher_harness import announce, padded_id, spec
 from support.common.prerequisites import missing
 from support.peers.opentracker import lacking, run_opentracker

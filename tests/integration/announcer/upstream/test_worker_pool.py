@@ -13,7 +13,7 @@ from forebay.announcer.forwarding.settings import ForwardingSettings
 from forebay.announcer.forwarding.status import forwarder_statuses
 from forebay.announcer.forwarding.worker_pool import WorkerPool
 from forebay.announcer.upstream.upstreams import UpstreamClient
-from forebay.runtime import SystemClock
+from forebay.common.clock import SystemClock
 from support.announcer.dispatcher_harness import announce, spec
 from support.announcer.trackers import HttpTracker, bencoded_reply
 from support.common.eventually import eventually

@@ -4,10 +4,10 @@ import asyncio
 
 import grpc
 
+from forebay.common.errors import FailedPreconditionError, NotFoundError, PermissionDeniedError
+from forebay.common.grpc.status import as_status
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceServicer, add_ConduitServiceServicer_to_server
-from forebay.runtime import FailedPreconditionError, NotFoundError, PermissionDeniedError
-from forebay.runtime.grpc.status import as_status
 from support.common.ports import free_port
 
 

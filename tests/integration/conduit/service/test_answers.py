@@ -5,8 +5,8 @@ import time
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError, ResourceExhaustedError
 from forebay.conduit.streams.attachments import Quota
-from forebay.runtime import InvalidArgumentError, ResourceExhaustedError
 from integration.conduit.service.waiting import wait_for_peers
 from support.common.eventually import eventually
 from support.conduit.queries import run_query

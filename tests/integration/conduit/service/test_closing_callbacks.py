@@ -7,8 +7,8 @@ import pytest
 
 from forebay.client.conduit import ConduitNodeSettings, Node, SamplesLostError
 from forebay.client.conduit import node as node_module
+from forebay.common.ending import UNFINISHED
 from forebay.protocols.conduit.wire.extras import Extra
-from forebay.util.ending import UNFINISHED
 from integration.conduit.service.waiting import numbered
 from support.common.eventually import eventually
 

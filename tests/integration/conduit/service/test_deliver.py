@@ -9,9 +9,9 @@ import pytest
 
 from forebay.api.v1alpha1.shovel import ConduitDestination
 from forebay.client.conduitservice import SamplesLostError
+from forebay.common.errors import ResourceExhaustedError
 from forebay.protocols.conduit.audience import NO_DURABLE, NO_PEER, NO_SUBSCRIBER, describe_absence
 from forebay.protocols.conduit.deliver_call import NOT_STORED
-from forebay.runtime.errors import ResourceExhaustedError
 from forebay.shovel.conduit import open_uri
 from forebay.shovel.endpoints import Outcome
 from integration.conduit.service.waiting import numbered, wait_for_recovery

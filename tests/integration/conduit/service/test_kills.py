@@ -6,8 +6,8 @@ import time
 import pytest
 
 from forebay.client.conduitservice import ConduitClient
+from forebay.common.errors import UnavailableError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime import UnavailableError
 from integration.conduit.service.waiting import collect, numbered
 from support.common.eventually import eventually
 from support.conduit.server import ConduitProcess

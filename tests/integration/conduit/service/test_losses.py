@@ -6,9 +6,9 @@ import pytest
 from grpc.aio import AioRpcError
 
 from forebay.client.conduitservice import NotFoundError, SamplesLostError
+from forebay.common.grpc.cancellation import failed
+from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime import from_rpc_error
-from forebay.runtime.grpc.cancellation import failed
 from forebay.runtime.grpc.interceptor import CallGuard
 from integration.conduit.service.waiting import collect, numbered
 from support.common.eventually import eventually

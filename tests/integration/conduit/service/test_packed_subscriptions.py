@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from forebay.api.spill_threshold import SpillWatch
+from forebay.api.jobs.spill_threshold import SpillWatch
+from forebay.common.errors import InvalidArgumentError
 from forebay.runtime.config.servicer import reported_spill_usage
-from forebay.runtime.errors import InvalidArgumentError
 from support.common.eventually import eventually
 from support.conduit.readings import consume, pack_node, readings
 

@@ -6,8 +6,8 @@ import time
 import pytest
 
 from forebay.client.conduit import ConduitNodeSettings, Node
+from forebay.common.errors import InvalidArgumentError, NotFoundError, UnimplementedError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime import InvalidArgumentError, NotFoundError, UnimplementedError
 from integration.conduit.service.waiting import collect, has_remote_subscriber, wait_for_peers
 from support.common.eventually import eventually
 from support.common.ports import free_port

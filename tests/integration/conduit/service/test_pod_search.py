@@ -9,7 +9,7 @@ from forebay.client import ClosedError
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.conduitservice import pods as pods_module
 from forebay.client.secret import lists_pods_of
-from forebay.runtime import FailedPreconditionError, InternalError, NotFoundError, UnavailableError
+from forebay.common.errors import FailedPreconditionError, InternalError, NotFoundError, UnavailableError
 from integration.conduit.service.fake_pod import FakePod
 from support.common.eventually import eventually
 

@@ -7,7 +7,7 @@ from cryptography.x509 import DNSName
 
 from forebay.client.conduitservice import ConduitClient, NotFoundError
 from forebay.client.conduitservice import pods as pods_module
-from forebay.runtime import UnavailableError
+from forebay.common.errors import UnavailableError
 from support.common.certificate_authority import CertificateAuthority
 from support.common.commands import run_command
 from support.common.link_model import Link

@@ -39,7 +39,7 @@ async def begin_stop(node, monkeypatch):
 
 @pytest.mark.parametrize("stopped", ["responder", "caller"])
 async def test_running_query_is_answered_before_a_node_stops(press, make_node, attach, monkeypatch, stopped):
-    monkeypatch.setattr("forebay.util.ending.hand_over.__defaults__", (PATIENCE,))
+    monkeypatch.setattr("forebay.common.ending.hand_over.__defaults__", (PATIENCE,))
     oven = make_node("oven", peers=[press.locator])
     oven.drain_seconds = PATIENCE
     await oven.start()

@@ -1,6 +1,6 @@
 """Helpers that wait for the state that a service reports."""
 
-from forebay.runtime import UnavailableError
+from forebay.common.errors import UnavailableError
 from support.common.eventually import eventually
 
 

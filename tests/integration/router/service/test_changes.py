@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.client.router import QueueLimits, RegistrationError
-from forebay.runtime import SettingsError, UnavailableError
+from forebay.common.errors import SettingsError, UnavailableError
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.router.server import KEY, RouterServer

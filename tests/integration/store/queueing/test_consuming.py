@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError
 from support.store.hub import (
     ACK,
     CONFIRMED,

@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import (
     CONFIRMED,

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError, NotFoundError
 from forebay.msgstore import RealDisk
-from forebay.runtime.errors import FailedPreconditionError, NotFoundError
 from forebay.store.backing.queue_directory import DATA, stored_queues
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, UNROUTED, HubHarness, RecordingConsumer, RecordingPublisher, message, queue

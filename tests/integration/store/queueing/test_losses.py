@@ -4,8 +4,8 @@ import errno
 
 import pytest
 
+from forebay.common.errors import UnavailableError
 from forebay.msgstore.disk import RealFile
-from forebay.runtime import UnavailableError
 from forebay.store.service_metrics import service_metrics
 from support.store.hub import queue
 

@@ -4,8 +4,8 @@ import tarfile
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import FailedPreconditionError, InvalidArgumentError
 from forebay.store.backing import incarnation
 from support.common.archives import extract_all
 from support.common.environment import DATA

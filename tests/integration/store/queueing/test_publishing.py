@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.runtime.errors import InvalidArgumentError
+from forebay.common.errors import InvalidArgumentError
 from forebay.store.queueing.publishing.messages import Messages
 from support.store.hub import CONFIRMED, REFUSED, UNROUTED, RecordingConsumer, RecordingPublisher, message, queue
 

@@ -10,11 +10,11 @@ from math import inf
 from forebay.api.v1alpha1.shovel import ConduitDestination
 from forebay.client.conduit import ConduitNodeSettings, Congestion, ExpiredError, Node, NodeClosedError
 from forebay.client.conduitservice import ConduitClient
+from forebay.common.errors import NotFoundError, ResourceExhaustedError, UnavailableError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Message
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.errors import UnknownPublisherError
-from forebay.runtime.errors import NotFoundError, ResourceExhaustedError, UnavailableError
 from forebay.shovel.conduit import open_uri
 from forebay.shovel.endpoints import Envelope, Location, Stream
 from forebay.shovel.progress import EndpointHealth

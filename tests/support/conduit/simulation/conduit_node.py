@@ -4,6 +4,7 @@ import asyncio
 from contextlib import suppress
 
 from forebay.api.v1alpha1.conduitnode import ConduitNodeSpec
+from forebay.common.errors import ServiceError
 from forebay.conduit import specs
 from forebay.conduit.durable.recovery import recover
 from forebay.conduit.node import ServiceNode
@@ -11,7 +12,7 @@ from forebay.conduit.servicer import ConduitServicer
 from forebay.conduit.subscription_handler import SubscriptionHandler
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.device import Device, Right
-from forebay.runtime import ServiceError, Supervisor
+from forebay.runtime import Supervisor
 from forebay.spill import SpillError
 from support.conduit.simulation.model import ALL_URIS, GROUP, VALUES, FaultKind
 from support.conduit.simulation.redis import FakeSpill

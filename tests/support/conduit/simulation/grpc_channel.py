@@ -9,9 +9,9 @@ from inspect import isawaitable
 from grpc import StatusCode
 from grpc.aio import EOF, AioRpcError, Metadata
 
-from forebay.runtime import ServiceError
-from forebay.runtime.grpc.cancellation import failed
-from forebay.runtime.grpc.status import DETAILS_KEY, to_status
+from forebay.common.errors import ServiceError
+from forebay.common.grpc.cancellation import failed
+from forebay.common.grpc.status import DETAILS_KEY, to_status
 from support.conduit.simulation.loop import CLOCK_STEP
 from support.conduit.simulation.model import FaultKind
 from support.store.simulation.loop import PROCESS

@@ -146,7 +146,7 @@ def _captured_logs(world):
     structlog.configure(processors=[record_service_event], cache_logger_on_first_use=False)
     logging.disable(logging.CRITICAL)
     try:
-        with patch("forebay.util.library_log.LibraryLogger._log", record_library_event):
+        with patch("forebay.common.library_log.LibraryLogger._log", record_library_event):
             yield
     finally:
         logging.disable(logging.NOTSET)

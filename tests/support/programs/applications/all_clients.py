@@ -58,7 +58,7 @@ def call_blocking(articles):
 
 for module in pkgutil.walk_packages(forebay.__path__, "forebay."):
     # Only an application's tests use these, for which they install pytest and PyYAML.
-    if module.name not in ("forebay.testing.plugin", "forebay.api.document", "forebay.api.manifest_files"):
+    if module.name not in ("forebay.testing.plugin", "forebay.api.files.document", "forebay.api.files.manifest_files"):
         import_module(module.name)
 assert all(getattr(client, name) is not None for name in client.__all__)
 new_articles = [Path(path).read_bytes() for path in sys.argv[1:]]

@@ -8,7 +8,7 @@ from grpc._cython import cygrpc
 
 from forebay.cli.async_runner import run_call, run_loop
 from forebay.client import run_worker
-from forebay.runtime.grpc.cancellation import cancellable
+from forebay.common.grpc.cancellation import cancellable
 
 RUNNER, ADDRESS = sys.argv[1:]
 

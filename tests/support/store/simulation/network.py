@@ -9,10 +9,10 @@ from contextvars import Context
 import grpc
 from grpc.aio import EOF, AioRpcError, Metadata
 
+from forebay.common.errors import LeaseError, ServiceError
+from forebay.common.grpc.cancellation import failed
+from forebay.common.grpc.status import as_status
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.errors import LeaseError, ServiceError
-from forebay.runtime.grpc.cancellation import failed
-from forebay.runtime.grpc.status import as_status
 from forebay.runtime.leases.kube_api import ApiResponse
 from forebay.runtime.leases.kube_lease import NOTE
 

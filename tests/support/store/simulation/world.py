@@ -14,9 +14,9 @@ from random import Random
 
 import structlog
 
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import ServiceError
 from forebay.store.backing.ranges import held_by
 from forebay.store.replication.primary.comparison import DIFFERS
 from support.store.hub import CONFIRMED, DUPLICATE, RecordingConsumer, RecordingPublisher, message

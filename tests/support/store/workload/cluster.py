@@ -13,9 +13,10 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from forebay.common.grpc.channel import ClientChannel
 from forebay.hosting import replicas, service_kind
 from forebay.msgstore import disk
-from forebay.runtime import ClientChannel, HostSettings, Service
+from forebay.runtime import HostSettings, Service
 from forebay.store.replication.primary import disk_monitor
 from support.common import processes
 from support.common.harness import Factory

@@ -10,7 +10,8 @@ from grpc.aio import AioRpcError
 
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice.attachment_stream import DETACHED_REASONS, is_lost
-from forebay.runtime import DrainSettings, ServiceError, UnavailableError
+from forebay.common.errors import ServiceError, UnavailableError
+from forebay.runtime import DrainSettings
 from support.common.harness import ServiceHarness
 from support.conduit.calls import AttachedClient, attached
 from support.conduit.server import FAST, ConduitProcess

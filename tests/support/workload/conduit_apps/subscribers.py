@@ -11,11 +11,11 @@ from grpc.aio import AioRpcError
 
 from forebay.client import ResourceExhaustedError
 from forebay.client.conduitservice.subscription import CLOSE_SECONDS
+from forebay.common.grpc.cancellation import failed
+from forebay.common.grpc.status import from_rpc_error
 from forebay.conduit.streams.subscriber_queue import STALL_SECONDS
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.unmatched import UNREAD
-from forebay.runtime import from_rpc_error
-from forebay.runtime.grpc.cancellation import failed
 from support.conduit.calls import attached
 from support.workload.base import number_of
 from support.workload.conduit_apps.ledger import Inbox

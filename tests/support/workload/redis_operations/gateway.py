@@ -4,8 +4,8 @@ import asyncio
 import itertools
 from contextlib import asynccontextmanager, suppress
 
+from forebay.common.errors import ForebayError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime import ForebayError
 from support.common.eventually import eventually
 from support.conduit.server import ConduitProcess
 

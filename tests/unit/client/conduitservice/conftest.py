@@ -5,8 +5,8 @@ from functools import partial
 import pytest
 
 from forebay.client.conduitservice import Attachment, attachment_stream
-from forebay.runtime import BackoffSettings
-from forebay.util.ending import hand_over
+from forebay.common.backoff import BackoffSettings
+from forebay.common.ending import hand_over
 from unit.client.conduitservice.fake_node import FakeNode
 
 

@@ -3,8 +3,8 @@
 import asyncio
 from collections import deque
 
+from forebay.common.grpc.cancellation import failed
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.grpc.cancellation import failed
 from support.client.scripted_conduit import SHUTDOWN_ERROR, ScriptedCall, ScriptedService
 from support.common.eventually import eventually
 

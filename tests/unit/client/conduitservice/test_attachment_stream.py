@@ -7,9 +7,10 @@ import pytest
 
 from forebay.client.conduitservice import Attachment, attachment_stream
 from forebay.client.conduitservice.attachment_stream import AttachmentStream
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.cancellation import failed
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime import BackoffSettings, UnavailableError
-from forebay.runtime.grpc.cancellation import failed
 from support.client.scripted_conduit import SHUTDOWN_ERROR, QuietCall, ScriptedService
 from support.common.eventually import eventually
 

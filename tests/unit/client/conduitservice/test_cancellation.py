@@ -6,8 +6,8 @@ import anyio
 import pytest
 
 from forebay.client.conduitservice import Attachment
-from forebay.runtime.errors import UnavailableError
-from forebay.runtime.grpc.cancellation import failed
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.cancellation import failed
 from support.client.scripted_conduit import stall
 from support.common.fake_clock import settle
 

@@ -7,10 +7,10 @@ import pytest
 from grpc import StatusCode
 
 from forebay.client.conduitservice import SamplesLostError
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.grpc.cancellation import failed
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.deliver_call import NOT_STORED, DeliverCall
-from forebay.runtime.errors import PermissionDeniedError
-from forebay.runtime.grpc.cancellation import failed
 from support.client.scripted_conduit import SHUTDOWN_ERROR
 from support.common.eventually import eventually
 from support.common.fake_clock import settle

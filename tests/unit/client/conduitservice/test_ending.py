@@ -7,8 +7,8 @@ import pytest
 
 from forebay.client.conduitservice import Attachment
 from forebay.client.errors import ClosedError
+from forebay.common.ending import UNFINISHED
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.util.ending import UNFINISHED
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 

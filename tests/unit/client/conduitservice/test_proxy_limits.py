@@ -8,8 +8,8 @@ import pytest
 
 from forebay.client.conduitservice import batch_writer
 from forebay.client.resending import MAX_REFUSALS, SAFE_CALL_BYTES
-from forebay.runtime.errors import PermissionDeniedError
-from forebay.runtime.grpc.cancellation import failed
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.grpc.cancellation import failed
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 

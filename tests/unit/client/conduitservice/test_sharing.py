@@ -7,10 +7,10 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 
 from forebay.client.conduitservice import ClosedError, batch_writer, drain_calls
+from forebay.common.errors import ResourceExhaustedError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.deliver_call import NOT_STORED
 from forebay.protocols.conduit.errors import SamplesLostError
-from forebay.runtime.errors import ResourceExhaustedError
 from forebay.shovel.conduit import SampleWriter
 from support.client.scripted_conduit import stall
 from support.common.eventually import eventually

@@ -7,10 +7,10 @@ import pytest
 
 from forebay.client.conduitservice import subscription as subscription_module
 from forebay.client.conduitservice.subscription import UNCOUNTED
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.grpc.cancellation import failed
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.unmatched import UNREAD
-from forebay.runtime import PermissionDeniedError
-from forebay.runtime.grpc.cancellation import failed
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 

@@ -8,8 +8,8 @@ import pytest
 
 from forebay.client import OfferStream
 from forebay.client.resending import SAFE_CALL_BYTES
+from forebay.common.grpc.cancellation import failed
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime.grpc.cancellation import failed
 from support.common.fake_clock import settle
 
 

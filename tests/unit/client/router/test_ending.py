@@ -7,10 +7,10 @@ from contextlib import suppress
 import pytest
 
 from forebay.client.router import Crashed, Dropped, DroppedError, OutcomeUnknown, ThreadEndedError
+from forebay.common.ending import HANDOVER_SECONDS, UNFINISHED, until
+from forebay.common.errors import PermissionDeniedError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.balancer import GATHER_SECONDS
-from forebay.runtime.errors import PermissionDeniedError
-from forebay.util.ending import HANDOVER_SECONDS, UNFINISHED, until
 from support.router.threads import Inbox, undelivered
 from support.router.virtual import FakeCall, now, scenario, settle
 

@@ -9,8 +9,9 @@ import pytest
 from forebay.client.errors import ProtocolError
 from forebay.client.settings import ConsumeSettings
 from forebay.client.store.consumer import Consumer
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import BackoffSettings, UnavailableError
 from support.client.grpc_errors import failed
 from support.common.fake_clock import FakeClock, run_ready_tasks
 

@@ -6,6 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError
 from forebay.conduit.durable import subscription as subscription_module
 from forebay.conduit.durable.block_cache import BlockCache
 from forebay.conduit.durable.formats import Overflow, SubscriptionId, SubscriptionState
@@ -16,7 +17,6 @@ from forebay.conduit.durable.subscription import DurableSubscription
 from forebay.protocols.conduit.declarations.sample_history import RetainedSamples
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.subscribers import Delivery
-from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.host import cancel_and_wait
 from forebay.spill import SpillFullError
 from forebay.spill.errors import SpillDiskError

@@ -3,11 +3,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from forebay.common.errors import NotFoundError, UnavailableError
 from forebay.conduit.streams.answer_stream import MAX_OPEN_QUERIES, AnswerStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.declarations.queries import IncomingQuery
 from forebay.protocols.conduit.errors import SampleTooLargeError
-from forebay.runtime import NotFoundError, UnavailableError
 from support.common.fake_clock import settle
 
 MAX_PAYLOAD = 100

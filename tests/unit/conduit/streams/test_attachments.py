@@ -2,10 +2,10 @@
 
 import pytest
 
+from forebay.common.errors import NotFoundError, ResourceExhaustedError
 from forebay.conduit.streams import attachments as module
 from forebay.conduit.streams.attachments import Attachments, Quota
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind
-from forebay.runtime.errors import NotFoundError, ResourceExhaustedError
 
 
 class Thing:

@@ -5,10 +5,10 @@ from unittest.mock import AsyncMock, Mock, call
 
 import pytest
 
+from forebay.common.errors import UnavailableError
 from forebay.conduit.streams.outcomes import BatchOutcome
 from forebay.conduit.streams.publish_stream import BATCHES_PER_TURN, PublishStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime.errors import UnavailableError
 from support.common.fake_clock import settle
 
 

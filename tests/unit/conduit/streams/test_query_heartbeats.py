@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from forebay.common.errors import UnavailableError
 from forebay.conduit import servicer
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime import UnavailableError
 
 
 @pytest.mark.parametrize(("is_requested", "expected"), [(False, []), (True, [pb.QueryResponse()])])

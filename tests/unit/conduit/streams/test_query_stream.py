@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
+from forebay.common.errors import ResourceExhaustedError, UnavailableError
 from forebay.conduit.streams import query_stream
 from forebay.conduit.streams.query_stream import QueryStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.runtime import ResourceExhaustedError, UnavailableError
 
 MAX_BYTES = 10
 

@@ -8,6 +8,7 @@ from unittest.mock import Mock
 import pytest
 from structlog.testing import capture_logs
 
+from forebay.common.errors import UnavailableError
 from forebay.conduit import servicer as servicer_module
 from forebay.conduit.discards import UNCONFIRMED, DiscardReport
 from forebay.conduit.servicer import ConduitServicer
@@ -17,7 +18,6 @@ from forebay.conduit.streams.sample_counters import SampleCounters
 from forebay.conduit.streams.subscriber_queue import Slow, SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.subscribers import Delivery
-from forebay.runtime import UnavailableError
 from support.common.fake_clock import FakeClock
 from support.common.virtual_time import on_virtual_time
 

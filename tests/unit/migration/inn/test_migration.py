@@ -4,7 +4,7 @@ import pytest
 import yaml
 
 from forebay.api import read_files
-from forebay.api.text_file import decode_text
+from forebay.api.files.text_file import decode_text
 from forebay.api.v1alpha1 import Peerfeed
 from forebay.migration.inn.migration import INNFEED_CONF, NEWSFEEDS, kind_of, migrate
 from forebay.outfeed.errors import MigrationError

@@ -5,6 +5,8 @@ import asyncio
 import pytest
 
 from forebay.cli.migrate.report import warn
+from forebay.common.clock import SystemClock
+from forebay.common.errors import NotFoundError, UnavailableError
 from forebay.migration.counts import QueueCounts
 from forebay.migration.destination import QueueWriter
 from forebay.migration.rabbitmq import queue_mover
@@ -14,8 +16,6 @@ from forebay.migration.rabbitmq.management import SourceQueue
 from forebay.migration.rabbitmq.queue_mover import QueueMover, Shared
 from forebay.migration.saved_messages import SavedMessages
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import SystemClock
-from forebay.runtime.errors import NotFoundError, UnavailableError
 
 STORED = pb.Confirm(outcome=pb.OUTCOME_CONFIRMED)
 DUPLICATE = pb.Confirm(outcome=pb.OUTCOME_DUPLICATE)

@@ -2,8 +2,9 @@
 
 from datetime import UTC, datetime, timedelta
 
+from forebay.common.errors import FieldViolation
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.runtime import Degradation, FieldViolation, ResourceResult
+from forebay.runtime import Degradation, ResourceResult
 from forebay_operator.conditions import Workload
 from forebay_operator.conditions.common import find_condition
 from forebay_operator.pods import PodView

@@ -1,4 +1,4 @@
-from forebay.runtime import FieldViolation
+from forebay.common.errors import FieldViolation
 from forebay_operator.conditions.common import join_names, to_reason, truncate, violations_text
 
 

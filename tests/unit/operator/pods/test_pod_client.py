@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from forebay.common.grpc.cancellation import failed
 from forebay.pb.config.v1 import config_pb2
-from forebay.runtime.grpc.cancellation import failed
 from forebay_operator.pods import pod_client
 from forebay_operator.pods.pod_client import PodClient
 from support.common.fake_clock import settle

@@ -1,10 +1,11 @@
+from forebay.common.errors import FieldViolation
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.conduit.v1 import conduit_pb2
 from forebay.pb.config.v1 import config_pb2
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.router.v1 import router_pb2
 from forebay.pb.store.v1 import store_pb2
-from forebay.runtime import Degradation, FieldViolation, ResourceResult
+from forebay.runtime import Degradation, ResourceResult
 from forebay.runtime.config.servicer import result_message
 from forebay_operator.pods.pod_view import PodView, build_view
 

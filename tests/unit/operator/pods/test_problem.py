@@ -2,8 +2,8 @@ import pytest
 from grpc import StatusCode
 from grpc.aio import AioRpcError, Metadata
 
-from forebay.runtime import UnavailableError
-from forebay.runtime.grpc.status import DETAILS_KEY, to_status
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.status import DETAILS_KEY, to_status
 from forebay_operator.pods.pod_client import describe_failure
 
 TARGET = "ipv4:192.0.2.1:7119"

@@ -2,8 +2,8 @@ from datetime import datetime, timedelta
 
 import pytest
 
+from forebay.api.spill_usage import SpillUsage
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-from forebay.util.spill_usage import SpillUsage
 from forebay_operator.compactions import State
 from forebay_operator.errors import ConflictError, InvalidError, UnavailableError
 from forebay_operator.kube.kinds import COMPACTION, EVENT, JOB, NETWORK_POLICY, POD, SPARK_APPLICATION, SPILL

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 import pytest
 from cryptography.x509 import DNSName
 
-from forebay.runtime import PermissionDeniedError
-from forebay.runtime.security.certificates import ServerAsClient
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.security.certificates import ServerAsClient
 from forebay.runtime.security.peer_certificates import CertificateChecker, parse_peer_certificate
 from forebay_operator.certificates import Authority
 from forebay_operator.kube.kinds import SECRET

@@ -3,10 +3,10 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from forebay.api.spill_usage import SpillUsage
 from forebay.api.v1alpha1.status import SpillStatus
 from forebay.pb.config.v1.config_pb2 import SpillBacklog
 from forebay.runtime import Degradation
-from forebay.util.spill_usage import SpillUsage
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.kinds import ANNOUNCER, JOB, OUTFEED, POD, SECRET, SPILL, STATEFUL_SET
 from forebay_operator.queue import Depth

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from forebay.common.backoff import BackoffSettings
 from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.connection_scaler import PERIOD, GrowthSettings
 from forebay.outfeed.peering.poison import MAX_TRACKED, DisconnectTracker
@@ -11,7 +12,6 @@ from forebay.outfeed.sending.close_reason import CloseCause
 from forebay.outfeed.sending.connection import ConnectionSettings
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.handshake import Login
-from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.security.secret import Secret
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock, settle

@@ -2,10 +2,10 @@
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError, UnavailableError
 from forebay.outfeed.peering import dead_letters
 from forebay.outfeed.peering.dead_letters import DeadLetterFilter
 from forebay.outfeed.sending.feed import Outcome
-from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.spill import DeadLetter, Entry
 from support.common.fake_clock import settle
 from support.common.manifests import peer_options

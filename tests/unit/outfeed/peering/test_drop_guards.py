@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from forebay.common.errors import UnavailableError
 from forebay.outfeed.peering import dead_letters
 from forebay.outfeed.peering.dead_letters import DeadLetterFilter
 from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.feed import Outcome
-from forebay.runtime.errors import UnavailableError
 from forebay.spill import DeadLetter, Kind, SpillUnavailableError
 from support.outfeed.feed_logs import message_id, token
 from support.outfeed.flow_settings import configure

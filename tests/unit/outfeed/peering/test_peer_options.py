@@ -7,6 +7,7 @@ from datetime import UTC
 import pytest
 
 from forebay.api import read_objects
+from forebay.common.backoff import BackoffSettings
 from forebay.outfeed.errors import PatternError
 from forebay.outfeed.incoming.hashfeed import HashShare
 from forebay.outfeed.peering.backlog import DeferralBackoff
@@ -16,7 +17,6 @@ from forebay.outfeed.peering.flow import FlowSettings
 from forebay.outfeed.peering.peer_options import options
 from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.dialer import NetworkSettings
-from forebay.runtime.backoff import BackoffSettings
 from forebay.spill import SpoolSettings
 from support.common.manifests import outfeed, peer_options, peerfeed, spill
 

@@ -2,11 +2,12 @@
 
 import pytest
 
+from forebay.common.backoff import BackoffSettings
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.links.dialer import DialerSet, LinkDialer
 from forebay.router.links.neighbors import LinkState
 from forebay.router.links.settings import LinkSettings, LinksSettings
-from forebay.runtime import BackoffSettings, Supervisor
+from forebay.runtime import Supervisor
 from support.common.fake_clock import FakeClock, settle
 from support.router.memory_links import Router
 

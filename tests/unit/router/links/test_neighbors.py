@@ -5,13 +5,13 @@ from dataclasses import replace
 
 import pytest
 
+from forebay.common.errors import AlreadyExistsError, InvalidArgumentError, PermissionDeniedError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import REPLY, REQUEST
 from forebay.router.links.neighbors import LinkState
 from forebay.router.links.settings import DomainRule
 from forebay.router.registry import ThreadRecord
 from forebay.router.settings import RouterSettings
-from forebay.runtime import AlreadyExistsError, InvalidArgumentError, PermissionDeniedError
 from support.common.fake_clock import FakeClock
 from support.router.memory_links import NUMBERS, Link, Router, settle
 from unit.router.switches import attach, parcel, signal

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.conditions.evaluation import Condition
 from forebay_spark.archive.delta import commit_copies

@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 import pyarrow as pa
 import pytest
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.conditions.evaluation import logged_deletion, remaining_rows
 from forebay_spark.archive.delta.actions import ENGINE

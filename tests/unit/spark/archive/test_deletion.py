@@ -8,7 +8,7 @@ from decimal import Decimal
 import pyarrow as pa
 import pytest
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination

@@ -11,7 +11,7 @@ import pytest
 from google.protobuf import json_format
 from google.protobuf.struct_pb2 import Struct
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay.store.amqp_codec.fields import Reader, header_text
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.columns import full_schema

@@ -5,7 +5,7 @@ import polars as pl
 import pyarrow as pa
 import pytest
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.maintenance.housekeeping import Maintenance

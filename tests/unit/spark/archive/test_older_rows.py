@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.__main__ import build_parser
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.delta.log import DeltaLog

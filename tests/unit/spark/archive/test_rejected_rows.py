@@ -9,7 +9,7 @@ import pyarrow.parquet as pq
 import pytest
 from deltalake import DeltaTable
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.columns import TABLE_SCHEMA, file_schema, full_schema
 from forebay_spark.archive.delta.log import DeltaLog

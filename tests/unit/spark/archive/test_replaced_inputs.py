@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory, Version
 from support.spark.protobuf_orders import ORDER, order_type
 

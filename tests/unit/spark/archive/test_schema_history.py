@@ -3,7 +3,7 @@
 import pyarrow as pa
 import pytest
 
-from forebay.api.table_schema import format_schema, parse_schema
+from forebay.api.jobs.table_schema import format_schema, parse_schema
 from forebay_spark.archive.columns import arrow_type
 from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
 from forebay_spark.archive.schemas.kept_values import keep_values

@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 from deltalake import DeltaTable
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.archive.delta import rewrites as delta_rewrites
 from forebay_spark.archive.delta.log import DeltaLog
 from forebay_spark.archive.destination import Destination

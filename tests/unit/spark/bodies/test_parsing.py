@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.api.table_schema import parse_schema
+from forebay.api.jobs.table_schema import parse_schema
 from forebay_spark.bodies import documents
 from forebay_spark.bodies.parsing import NOTHING_READ, parse_bodies
 from forebay_spark.bodies.scalars import convert_scalars

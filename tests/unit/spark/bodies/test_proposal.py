@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.api.table_schema import format_schema, parse_schema
+from forebay.api.jobs.table_schema import format_schema, parse_schema
 from forebay_spark.bodies.parsing import parse_bodies
 from forebay_spark.bodies.proposal import propose_schema
 

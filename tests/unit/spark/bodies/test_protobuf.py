@@ -9,7 +9,7 @@ import pyarrow as pa
 import pytest
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 
-from forebay.api.table_schema import format_schema, parse_schema
+from forebay.api.jobs.table_schema import format_schema, parse_schema
 from forebay_spark.bodies import protobuf
 from forebay_spark.bodies.parsing import parse_bodies
 from forebay_spark.bodies.proposal import sample_documents

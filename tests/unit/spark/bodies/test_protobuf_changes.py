@@ -3,8 +3,8 @@
 import pyarrow as pa
 import pytest
 
-from forebay.api.message_type import load_message_type
-from forebay.api.table_schema import format_schema, parse_schema
+from forebay.api.jobs.message_type import load_message_type
+from forebay.api.jobs.table_schema import format_schema, parse_schema
 from forebay_spark.archive.columns import arrow_type
 from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
 from forebay_spark.archive.schemas.widening import common_type

@@ -8,8 +8,8 @@ import pytest
 from pyspark.sql.types import BinaryType, IntegerType, StringType, StructField, StructType
 
 from forebay.client.store.target import Route
+from forebay.common.errors import AddressError, CertificateError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import AddressError, CertificateError
 from forebay_spark.connector import StoreSource
 from forebay_spark.connector.errors import RowError
 from forebay_spark.connector.readers import BatchReader

@@ -7,8 +7,8 @@ import pyarrow as pa
 import pytest
 
 from forebay.client.store.target import Route
+from forebay.common.grpc import proto_wire
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc import proto_wire
 from forebay_spark.connector import pages
 from forebay_spark.connector.pages import ARROW_SCHEMA, MAX_FIELDS, MIN_MESSAGES, decode_page
 from forebay_spark.connector.rows import encode_rows

@@ -11,8 +11,8 @@ from pyspark import TaskContext
 from pyspark.sql.types import BinaryType, StructType
 
 from forebay.client import Store
+from forebay.common.errors import PermissionDeniedError, ResourceExhaustedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import PermissionDeniedError, ResourceExhaustedError
 from forebay_spark.connector.connection import StoreEndpoint
 from forebay_spark.connector.writers import BatchWriter, StreamWriter
 from forebay_spark.replay.ordering import MissingFileError

@@ -5,11 +5,11 @@ from itertools import product
 import pytest
 from paho.mqtt.client import topic_matches_sub
 
+from forebay.api.narrowing.topic_filters import covers, intersection
 from forebay.store.access.filters import Rules, TopicFilters, swap_separators
 from forebay.store.access.patterns import compile_pattern, matches, matches_with_names, with_names
 from forebay.store.access.principal import Permission
 from forebay.store.access.scope import Scope
-from forebay.util.topic_filters import covers, intersection
 from support.store.users import PASSWORD, read
 
 WRITE, READ = Permission.WRITE, Permission.READ

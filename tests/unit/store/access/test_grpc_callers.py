@@ -6,7 +6,7 @@ import pytest
 
 from forebay.api.access.policy import OPEN, Policy, make_policy
 from forebay.api.v1alpha1 import AccessRule
-from forebay.runtime.errors import FieldError, PermissionDeniedError, UnauthenticatedError
+from forebay.common.errors import FieldError, PermissionDeniedError, UnauthenticatedError
 from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.security.access import Authorizer, Caller
 from forebay.store.access.authenticator import Authenticator

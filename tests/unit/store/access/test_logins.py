@@ -12,9 +12,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from forebay.common.errors import ServiceError, UnauthenticatedError
+from forebay.common.network.address import Address
 from forebay.runtime.config.document import ConfigDocument
-from forebay.runtime.errors import ServiceError, UnauthenticatedError
-from forebay.runtime.network.address import Address
 from forebay.runtime.security import peer_certificates
 from forebay.runtime.security.secret import Secret
 from forebay.store.access.authenticator import FREE_GUESSES, Authenticator

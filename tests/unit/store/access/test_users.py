@@ -6,8 +6,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.runtime.errors import FieldError, UnauthenticatedError
-from forebay.runtime.network.address import Address
+from forebay.common.errors import FieldError, UnauthenticatedError
+from forebay.common.network.address import Address
 from forebay.store.access.authenticator import FREE_GUESSES, GUESS_SECONDS, Authenticator
 from forebay.store.access.principal import Permission
 from support.common.certificate_authority import CertificateAuthority

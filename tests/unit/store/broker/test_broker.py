@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError, PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, PermissionDeniedError
 from forebay.store.broker.shared_publisher import OnConfirm
 from forebay.store.queueing.loop_pass import INPUT, OUTPUT, LoopPass
 from support.store.broker import FakeUser

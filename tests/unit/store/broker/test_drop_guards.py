@@ -6,13 +6,13 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import (
+from forebay.common.errors import (
     FailedPreconditionError,
     InvalidArgumentError,
     PermissionDeniedError,
     UnavailableError,
 )
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.declared_queues import DeclaredQueues
 from forebay.store.policies.policy_set import PolicySet

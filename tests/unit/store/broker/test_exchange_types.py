@@ -5,8 +5,8 @@ from collections import Counter
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError
 from forebay.store.amqp_codec.properties import Properties
 from forebay.store.queueing.publishing.consistent_hash import HashRings
 from support.common.eventually import eventually

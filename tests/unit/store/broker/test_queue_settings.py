@@ -11,13 +11,13 @@ from forebay.api import setting_values as values
 from forebay.api.manifests import read_object
 from forebay.api.queue_settings import BY_ARGUMENT, IMMUTABLE, SETTINGS, complete, to_fields
 from forebay.api.v1alpha1 import StoreQueueSpec
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError
+from forebay.common.qualified_names import qualify
 from forebay.migration.rabbitmq.convert import convert_definitions
 from forebay.migration.rabbitmq.resources import Subject
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError
 from forebay.store.broker.arguments import check_fits_resource, declared_spec
 from forebay.store.configuration import queue_spec
-from forebay.util.qualified_names import qualify
 from support.common.manifests import storequeue
 
 IDENTITY = {"storeRef", "queueName", "virtualHost"}

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import record_copies
+from forebay.protocols.store.copy_keys import record_copies
 from forebay.store.amqp_codec.properties import Properties, for_delivery
 from forebay.store.broker.records import QUEUE
 from forebay.store.queueing.dead_letters import deaths

@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 
 from forebay.api.v1alpha1 import StorePolicySpec
+from forebay.common.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.store import upgrades
 from forebay.store.broker import arguments
 from forebay.store.broker.records import QUEUE, saved_declaration

@@ -6,9 +6,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError
 from forebay.lifecycle import catalog_file
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.broker import declared_queues, undo_copies
 from forebay.store.broker.records import StoredQueue
 from forebay.store.storage import Storage

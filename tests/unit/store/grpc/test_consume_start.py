@@ -5,9 +5,9 @@ from contextlib import aclosing
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
-from forebay.util.reply_queues import DIRECT_REPLY_TO, reply_queue_name
+from forebay.protocols.store.reply_queues import DIRECT_REPLY_TO, reply_queue_name
 from support.common.eventually import eventually
 from support.store.socketless import SocketlessStore
 from unit.store.grpc.streams import Requests

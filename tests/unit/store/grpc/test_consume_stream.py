@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.store.grpc.consume_stream import ConsumeStream
 from support.common.fake_clock import settle
 from unit.store.grpc.streams import Reader, Requests

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.runtime.errors import FailedPreconditionError
+from forebay.common.errors import FailedPreconditionError
 from support.store.socketless import SocketlessStore
 
 

@@ -4,7 +4,7 @@ import pytest
 from pika.spec import BasicProperties
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import record_copies
+from forebay.protocols.store.copy_keys import record_copies
 from forebay.store.amqp_codec.edited_fields import apply_edits
 from forebay.store.amqp_codec.stored_fields import translate
 from support.store.socketless import SocketlessStore

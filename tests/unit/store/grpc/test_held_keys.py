@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError
 from forebay.store.queueing.publishing import held_keys
 from forebay.store.queueing.publishing.messages import read_batch
 from support.store.hub import restart_quickly

@@ -5,9 +5,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError, PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import copies_of
-from forebay.runtime.errors import InvalidArgumentError, PermissionDeniedError
+from forebay.protocols.store.copy_keys import copies_of
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.amqp_codec import fields
 from forebay.store.amqp_codec.properties import Properties, for_delivery

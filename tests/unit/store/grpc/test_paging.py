@@ -4,8 +4,8 @@ import base64
 
 import pytest
 
+from forebay.common.errors import AbortedError, InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import AbortedError, InvalidArgumentError
 from forebay.store.broker.listing import Listing
 from forebay.store.grpc import paging
 from support.store.socketless import EVERYTHING, SocketlessStore

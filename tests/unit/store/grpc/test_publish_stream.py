@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime import transfer_budget
-from forebay.runtime.errors import InvalidArgumentError, UnavailableError
 from forebay.store.budgets.intake import Intake
 from forebay.store.grpc import publish_stream
 from forebay.store.grpc.publish_stream import PublishStream

@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.common.errors import AbortedError, FailedPreconditionError, InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import AbortedError, FailedPreconditionError, InvalidArgumentError
 from forebay.store.broker import publisher_owners
 from forebay.store.broker.records import PUBLISHER
 from forebay.store.queueing.publishing import fingerprints

@@ -8,9 +8,9 @@ import pytest
 from grpc import StatusCode
 
 from forebay.client.errors import not_stored
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, UnavailableError
+from forebay.common.grpc import proto_wire
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, UnavailableError
-from forebay.runtime.grpc import proto_wire
 from forebay.store.access.grpc_callers import user_changed
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.queueing.publishing.messages import read_batch

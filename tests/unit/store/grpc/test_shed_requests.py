@@ -7,7 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.runtime.python_gc import collection_paused
 from forebay.store.budgets.intake import SMALL_BYTES, Intake
 from forebay.store.grpc.publish_stream import PublishStream

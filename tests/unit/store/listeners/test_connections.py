@@ -4,8 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.runtime.errors import ResourceExhaustedError
-from forebay.runtime.network.address import Address
+from forebay.common.errors import ResourceExhaustedError
+from forebay.common.network.address import Address
 from forebay.store.listeners.connections import EVICT_SECONDS, HANDSHAKE_BYTES, PLAIN_BYTES, Connection
 from support.store.budget import connections_with
 

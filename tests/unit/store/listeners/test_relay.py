@@ -8,7 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.runtime.errors import PermissionDeniedError
+from forebay.common.errors import PermissionDeniedError
 from forebay.store.listeners.relay import CLAIM, NONCE_BYTES, OFFER, Relay, RelayedConnection
 
 

@@ -5,8 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from forebay.api.v1alpha1 import BacklogOverflow
+from forebay.common.errors import FailedPreconditionError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.mqtt.administration import MqttAdministration
 from forebay.store.mqtt.backlogs.offline_backlogs import OfflineBacklogs

@@ -6,8 +6,8 @@ from datetime import timedelta
 
 import pytest
 
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
 from forebay.store.mqtt.wire.fields import string
 from forebay.store.mqtt.wire.packets import (
     DISCONNECT,

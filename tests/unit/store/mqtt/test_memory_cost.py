@@ -11,7 +11,13 @@ from forebay.store.mqtt.wire.packets import DISCONNECT, RETAIN
 from unit.store.mqtt.peers import FIRST, QOS_1, connect
 
 COUNT = 300
-STATE_FILES = ("store/mqtt/", "store/broker/table.py", "store/broker/internal_queue.py", "util/topics.py", "<string>")
+STATE_FILES = (
+    "store/mqtt/",
+    "store/broker/table.py",
+    "store/broker/internal_queue.py",
+    "protocols/store/topics.py",
+    "<string>",
+)
 CACHE_FILES = ("store/mqtt/connections/routes.py", "store/mqtt/backlogs/message_log.py")
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.runtime.errors import PermissionDeniedError
+from forebay.common.errors import PermissionDeniedError
 from forebay.store.mqtt.connections import refused
 from forebay.store.mqtt.wire.fields import string, with_length
 from forebay.store.mqtt.wire.packets import DUP, PUBACK, PUBLISH, PUBREC, RETAIN

@@ -4,8 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import InvalidArgumentError
 from forebay.store.access.principal import UNRESTRICTED
 from forebay.store.mqtt.administration import MqttAdministration
 from forebay.store.mqtt.wire.packets import DISCONNECT

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 
 import pytest
 
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
 from unit.store.permissions.clients import Mqtt, RefusedError
 from unit.store.permissions.grants import ALL, add_user, all_but
 

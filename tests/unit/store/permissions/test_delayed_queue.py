@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.common.errors import NotFoundError, PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import NotFoundError, PermissionDeniedError
 
 
 async def test_only_an_unrestricted_caller_in_the_default_host_reads_delayed_messages(store):

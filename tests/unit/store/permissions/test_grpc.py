@@ -6,9 +6,9 @@ import pytest
 from grpc import StatusCode
 from pika.spec import BasicProperties, Queue
 
+from forebay.common.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import record_copies
-from forebay.runtime.errors import InvalidArgumentError, NotFoundError, PermissionDeniedError
+from forebay.protocols.store.copy_keys import record_copies
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE
 from support.common.eventually import eventually
 from support.store.socketless import EVERYTHING

@@ -7,8 +7,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay.runtime import GrpcSettings, Host, HostSettings, ServiceError
-from forebay.runtime.grpc.login_metadata import login_metadata
+from forebay.common.errors import ServiceError
+from forebay.common.grpc.login_metadata import login_metadata
+from forebay.runtime import GrpcSettings, Host, HostSettings
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
 from forebay.runtime.state import Phase
 from forebay.store.access.authenticator import FREE_GUESSES

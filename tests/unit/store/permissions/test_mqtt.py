@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.common.errors import PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import PermissionDeniedError
 from forebay.store.mqtt.wire import packets
 from forebay.store.mqtt.wire.fields import string
 from support.common.eventually import eventually

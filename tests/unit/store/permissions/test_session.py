@@ -5,8 +5,8 @@ from inspect import isawaitable, isfunction
 
 import pytest
 
+from forebay.common.errors import PermissionDeniedError, ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import PermissionDeniedError, ServiceError
 from forebay.store.broker.session import Session
 from support.store.socketless import EVERYTHING
 from unit.store.permissions import table

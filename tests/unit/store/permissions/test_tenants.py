@@ -6,8 +6,8 @@ from dataclasses import replace
 import pytest
 from pika.spec import Channel, Queue
 
+from forebay.common.errors import ResourceExhaustedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ResourceExhaustedError
 from forebay.store.budgets.memory_shares import STREAM_BYTES
 from support.common.eventually import eventually
 from support.store.hub import CONFIRMED, REFUSED

@@ -3,9 +3,9 @@
 import pytest
 
 from forebay.backup.restore import RESTORED
+from forebay.common.errors import FailedPreconditionError
 from forebay.msgstore import RealDisk
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime import FailedPreconditionError
 from forebay.store.backing.queue_directory import DATA
 from forebay.store.storage import Storage
 from support.common.fake_clock import FakeClock

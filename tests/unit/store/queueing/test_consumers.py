@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.runtime.errors import FailedPreconditionError
+from forebay.common.errors import FailedPreconditionError
 from forebay.store.queueing.delivery.consumers import MAX_BATCH_MESSAGES, MAX_OUTSTANDING, Consumer, ConsumerSet
 from unit.store.queueing.runs import run_of
 

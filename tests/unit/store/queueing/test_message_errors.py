@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.failures import MAX_ERROR_BYTES
+from forebay.protocols.store.failures import MAX_ERROR_BYTES
 from forebay.store.amqp_codec.properties import Properties, for_delivery
 from forebay.store.queueing import message_errors
 from forebay.store.queueing.dead_letters import deaths

@@ -2,9 +2,9 @@
 
 import pytest
 
+from forebay.common.backoff import BackoffSettings
+from forebay.common.errors import FailedPreconditionError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.backoff import BackoffSettings
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.queueing import queue_process
 from forebay.store.queueing.accounting.memory_usage import QueueMemory
 from forebay.store.queueing.dead_letters import stored_rejections

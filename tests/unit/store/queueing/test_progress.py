@@ -3,8 +3,8 @@
 import pytest
 
 from forebay.cli.store.views import queue_row
+from forebay.common.errors import FailedPreconditionError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.queueing.delivery import stall
 from forebay.store.service import degradations
 from forebay.store.service_metrics import service_metrics

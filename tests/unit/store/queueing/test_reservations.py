@@ -2,9 +2,9 @@
 
 import pytest
 
+from forebay.common.errors import InvalidArgumentError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.jobs import MAX_NAMED_JOBS
-from forebay.runtime.errors import InvalidArgumentError, UnavailableError
+from forebay.protocols.store.jobs import MAX_NAMED_JOBS
 from forebay.store.grpc.servicer import check_start
 from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.delivery.isolation import ISOLATION_SECONDS

@@ -7,8 +7,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, InvalidArgumentError
 from forebay.store.queueing.queue_process import not_found
 from forebay.store.queueing.selection import search
 from forebay.store.queueing.selection import trace as tracing

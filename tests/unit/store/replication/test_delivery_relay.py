@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import grpc
 import pytest
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.runtime.memory import PROCESS, Pressure
 from forebay.store.replication.mirror import forwarding
 from forebay.store.replication.mirror.forwarding import CONSUME, Forwarder

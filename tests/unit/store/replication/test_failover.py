@@ -6,8 +6,8 @@ import shutil
 import pytest
 
 from forebay.api.v1alpha1 import Overflow
+from forebay.common.errors import FailedPreconditionError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.queueing.publishing.messages import Messages
 from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, RecordingConsumer, RecordingPublisher, message
 from support.store.simulation.node import Node

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import grpc
 import pytest
 
-from forebay.runtime.grpc.intercepted_channel import with_plain_streams
+from forebay.common.grpc.intercepted_channel import with_plain_streams
 from forebay.store.replication.mirror import forwarding
 from forebay.store.replication.mirror.forwarding import CONSUME, Forwarder
 from forebay.store.replication.mirror.referrals import Referrals

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.store.replication.minimum_replicas import MinimumReplicas
 from support.store.hub import DUPLICATE, RecordingPublisher, message
 from support.store.simulation.world import scenario, simulate

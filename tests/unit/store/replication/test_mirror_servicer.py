@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.runtime import PermissionDeniedError
+from forebay.common.errors import PermissionDeniedError
 from forebay.store.replication.mirror.servicer import MirrorServicer
 
 

@@ -8,7 +8,9 @@ from unittest.mock import AsyncMock
 import pytest
 
 from forebay.api.v1alpha1.store import GrpcsListener, StoreListeners, StoreSpec, VirtualHost, VirtualHostLimits
-from forebay.protocols.referrals import (
+from forebay.common.grpc import heartbeats
+from forebay.common.grpc.login_metadata import login_metadata
+from forebay.protocols.store.referrals import (
     ABOUT_POD,
     ACCEPTS,
     ADDRESS,
@@ -21,9 +23,7 @@ from forebay.protocols.referrals import (
     ROLE,
     for_any_caller,
 )
-from forebay.runtime.grpc import heartbeats
 from forebay.runtime.grpc.handlers import HEARTBEATS
-from forebay.runtime.grpc.login_metadata import login_metadata
 from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.security.access import Caller
 from forebay.store.replication.mirror.referrals import SERVING, Referrals

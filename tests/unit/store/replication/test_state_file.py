@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
+from forebay.common.errors import SettingsError
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.errors import SettingsError
 from forebay.store.replication.history import ID_BYTES, MAX_TERMS
 from forebay.store.replication.mirror import state_file
 from forebay.store.replication.mirror.volume import leave_cluster

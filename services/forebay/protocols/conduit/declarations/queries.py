@@ -6,10 +6,10 @@ from itertools import count
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.errors import NotAgreedError, TooManyQueriesError
 from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.wire.messages import Query, Reply
-from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping

@@ -11,10 +11,10 @@ from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.unmatched import REMEDY
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
-from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime

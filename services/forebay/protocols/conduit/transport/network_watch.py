@@ -6,9 +6,9 @@ import errno
 from ipaddress import ip_address
 from typing import TYPE_CHECKING
 
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.transport.local_network import confines_multicast, has_route, is_unassigned
 from forebay.protocols.conduit.transport.settings import ANY_INTERFACE
-from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Iterator

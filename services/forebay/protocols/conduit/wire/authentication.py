@@ -25,9 +25,9 @@ from hmac import compare_digest
 from struct import Struct
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from forebay.common.misuse import refuse_text
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.wire.header import AUTHENTICATED, ID_MASK, O
-from forebay.util.misuse import refuse_text
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

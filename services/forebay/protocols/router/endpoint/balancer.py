@@ -33,6 +33,7 @@ from heapq import heapify, heappop, heapreplace
 from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
+from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import RESERVED, split
 from forebay.protocols.router.confirmations import Settle
@@ -52,7 +53,6 @@ from forebay.protocols.router.skal import (
     DROP_SHUTDOWN,
     OUTCOME_UNKNOWN,
 )
-from forebay.runtime.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -9,6 +9,7 @@ from typing import Any, Protocol
 
 from google.protobuf.message import DecodeError
 
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
 from forebay.protocols.router.endpoint.broadcast_flow import BroadcastFlow
@@ -45,7 +46,6 @@ from forebay.protocols.router.skal import (
     DROP_UNREADABLE,
     OUTCOME_UNKNOWN,
 )
-from forebay.util.library_log import LibraryLogger
 
 MAX_RECEIPT_COUNT = 2**32 - 1
 _NAME = attrgetter("name")

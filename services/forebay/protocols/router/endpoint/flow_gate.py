@@ -29,11 +29,11 @@ from collections.abc import Callable, Collection, Container
 from dataclasses import dataclass
 from typing import Protocol
 
+from forebay.common.clock import Clock
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Destination, current_turn, note_wait
 from forebay.protocols.router.flow_control import FlowSettings
 from forebay.protocols.router.thread_queue import QueueLimits
-from forebay.runtime import Clock
-from forebay.util.library_log import LibraryLogger
 
 ROUTER = ""
 """A placeholder address that represents the router in a full endpoint's list of paused senders.

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from typing import Literal
 
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.router.message import Message
-from forebay.util.library_log import LibraryLogger
 
 OnError = Literal["stop", "reject"]
 

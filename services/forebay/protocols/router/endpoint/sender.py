@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from forebay.common.misuse import not_bytes
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.confirmations import Settle
 from forebay.protocols.router.endpoint.balancer import Balancer
@@ -23,7 +24,6 @@ from forebay.protocols.router.flags import (
 from forebay.protocols.router.message import Fields, Header, Marker, Message, check_fields
 from forebay.protocols.router.outbox import Outbox
 from forebay.protocols.router.thread_queue import QueueLimits
-from forebay.util.misuse import not_bytes
 
 _new_tuple = tuple.__new__
 """Creates a named tuple directly. For a message ID (`Marker`), this takes half the time of the constructor."""

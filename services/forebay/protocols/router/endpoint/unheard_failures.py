@@ -2,9 +2,9 @@
 
 import math
 
+from forebay.common.library_log import LibraryLogger
 from forebay.protocols.router.endpoint.errors import UndeliveredError
 from forebay.protocols.router.events import Undelivered
-from forebay.util.library_log import LibraryLogger
 
 LOG_SECONDS = 10.0
 """The minimum seconds between two log entries about failed messages while a process is running."""

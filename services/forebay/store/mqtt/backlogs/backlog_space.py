@@ -13,6 +13,7 @@ from collections.abc import Container
 from functools import cache
 from typing import NamedTuple
 
+from forebay.common.qualified_names import split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import RESERVED_SHARE, Quota
@@ -25,7 +26,6 @@ from forebay.store.mqtt.sessions.session import ClientSession
 from forebay.store.mqtt.wire.topics import swap_separators
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
-from forebay.util.qualified_names import split
 
 DISK_MARGIN = 0.1
 """Fraction by which a virtual host's undelivered MQTT messages may grow after its disk space is full."""

@@ -12,11 +12,11 @@ from operator import sub
 from typing import NamedTuple
 from zlib import crc32
 
+from forebay.api.narrowing.topic_filters import covers
 from forebay.store.access.scope import Scope
 from forebay.store.mqtt.backlogs.message_log import Entry, MessageLog
 from forebay.store.mqtt.wire.messages import ClientKey
 from forebay.store.mqtt.wire.packets import Options
-from forebay.util.topic_filters import covers
 
 MESSAGE_BYTES, FEED_BYTES = 32, 1200
 """Estimated bytes of memory for one message in a topic filter's message list (feed), and for the list itself."""

@@ -7,8 +7,10 @@ from typing import Any, cast
 
 import structlog
 
+from forebay.common.errors import ServiceError, UnauthenticatedError
+from forebay.common.qualified_names import DEFAULT_HOST
+from forebay.common.turns import Turn
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError, UnauthenticatedError
 from forebay.store.broker.broker import Broker
 from forebay.store.budgets.intake import SMALL_BYTES
 from forebay.store.listeners.client import ORIGIN_REFUSED, Client, ClientProtocol
@@ -35,8 +37,6 @@ from forebay.store.mqtt.wire.packets import (
     PUBREC,
     PUBREL,
 )
-from forebay.util.qualified_names import DEFAULT_HOST
-from forebay.util.turns import Turn
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -3,10 +3,10 @@
 Because the choice is stored, giving the user access to another virtual host does not move its clients there.
 """
 
+from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.store.access.principal import Principal
 from forebay.store.broker.table import Table
 from forebay.store.mqtt import records
-from forebay.util.qualified_names import DEFAULT_HOST
 
 
 def default_host(table: Table, user: Principal) -> str:

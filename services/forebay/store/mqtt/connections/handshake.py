@@ -7,8 +7,8 @@ import secrets
 from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import MqttSettings
+from forebay.common.errors import PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import PermissionDeniedError
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.connections.default_hosts import default_host

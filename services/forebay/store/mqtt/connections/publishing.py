@@ -6,9 +6,9 @@ from collections.abc import Callable, Coroutine
 from functools import partial
 from typing import Any
 
+from forebay.common.errors import PermissionDeniedError
+from forebay.common.grpc.proto_wire import field_header, varint
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import PermissionDeniedError
-from forebay.runtime.grpc.proto_wire import field_header, varint
 from forebay.store.broker.declared_queues import REFUSED_QUEUE
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.budgets.intake import Intake

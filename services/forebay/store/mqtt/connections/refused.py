@@ -9,15 +9,15 @@ import json
 from collections.abc import Callable
 from contextlib import suppress
 
+from forebay.common.errors import ServiceError, UnavailableError
+from forebay.common.qualified_names import DEFAULT_HOST, qualify
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.declared_queues import REFUSED_QUEUE
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.shared_publisher import OnConfirm
 from forebay.store.mqtt.connections.routes import Envelope
 from forebay.store.mqtt.wire.messages import ClientKey
-from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 MAX_MESSAGES = 100_000
 MAX_BYTES = 128 << 20

@@ -8,8 +8,8 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple
 
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.shared_limits import SharedLimits
 from forebay.store.broker.subscription import Subscription, SubscriptionFactory

@@ -6,7 +6,7 @@ The connection may close during any `await`. The code must not change the sessio
 import asyncio
 from collections.abc import Sequence
 
-from forebay.runtime.errors import PermissionDeniedError, ServiceError
+from forebay.common.errors import PermissionDeniedError, ServiceError
 from forebay.store.access.principal import Permission
 from forebay.store.broker.broker import Broker
 from forebay.store.mqtt.backlogs.dispatcher import Dispatcher

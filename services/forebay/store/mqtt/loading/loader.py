@@ -6,8 +6,9 @@ It checks the caller and the request, and serves one request at a time.
 import asyncio
 from collections.abc import Iterable
 
+from forebay.common.cancellation import shielded
+from forebay.common.errors import PermissionDeniedError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import PermissionDeniedError, UnavailableError
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.broker.arguments import invalid
 from forebay.store.broker.broker import Broker
@@ -19,7 +20,6 @@ from forebay.store.mqtt.loading.logins import Logins
 from forebay.store.mqtt.loading.message_loader import MessageLoader
 from forebay.store.mqtt.loading.session_loader import SessionLoader
 from forebay.store.mqtt.server import MqttServer
-from forebay.util.cancellation import shielded
 
 MAX_ENTRIES = 1000
 """Maximum number of sessions or messages in one request."""

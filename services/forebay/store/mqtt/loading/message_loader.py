@@ -7,8 +7,8 @@ from functools import partial
 from operator import attrgetter
 from typing import NamedTuple
 
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.shared_publisher import OnConfirm, Origin

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator, Sequence
 
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
 from forebay.store.mqtt.connections.handshake import limit_expiry
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.loading.ledger import Ledger, digest

@@ -6,14 +6,14 @@ Unlike a client's empty message, it is not routed to the queues that are bound t
 import asyncio
 from collections.abc import Sequence
 
+from forebay.common.errors import UnavailableError
+from forebay.common.qualified_names import qualify
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
 from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.broker.session import Session
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.mqtt.wire.topics import swap_separators
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
-from forebay.util.qualified_names import qualify
 
 BATCH = 1000
 

@@ -1,10 +1,10 @@
 """The retained messages that one subscription has yet to receive, tracked as a range of log positions."""
 
+from forebay.api.narrowing.topic_filters import covers
 from forebay.store.mqtt.backlogs.feed import Delivery
 from forebay.store.mqtt.retained.retained import RetainedTopic
 from forebay.store.mqtt.retained.retained_lists import Page, RetainedLists, Selection
 from forebay.store.mqtt.wire.packets import Options
-from forebay.util.topic_filters import covers
 
 
 class Snapshot:

@@ -8,13 +8,13 @@ import asyncio
 from collections import Counter
 from contextlib import suppress
 
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.queue import Queue
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.wire.errors import MqttError
 from forebay.store.mqtt.wire.topics import SHARE, Filter, TopicTree
-from forebay.util.qualified_names import qualify, split
 
 PREFIX = "amq.share."
 

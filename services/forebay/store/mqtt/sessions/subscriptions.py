@@ -2,7 +2,8 @@
 
 from collections.abc import Callable, Mapping
 
-from forebay.runtime.errors import ServiceError
+from forebay.common.errors import ServiceError
+from forebay.common.plurals import Count
 from forebay.store.access.principal import Principal
 from forebay.store.access.scope import Scope
 from forebay.store.broker.mqtt_log import MQTT_LOG
@@ -15,7 +16,6 @@ from forebay.store.mqtt.sessions.shared_groups import SharedGroups
 from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.messages import ClientKey
 from forebay.store.mqtt.wire.topics import Filter, is_topic, swap_separators
-from forebay.util.plurals import Count
 
 
 class Subscriptions:

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import partial
 
 from forebay.api.v1alpha1 import MqttSettings
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError
 from forebay.store.broker.shared_publisher import OnConfirm, SharedPublisher
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.records import WILL, WILL_INTERRUPTED, WILL_KEEP_ALIVE, StoredWill

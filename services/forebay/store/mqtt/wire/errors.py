@@ -2,7 +2,7 @@
 
 from enum import IntEnum
 
-from forebay.runtime import errors
+from forebay.common import errors
 
 
 class Reason(IntEnum):

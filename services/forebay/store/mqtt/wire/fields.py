@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping
 from enum import IntEnum
 from typing import Any
 
-from forebay.runtime.grpc.proto_wire import varint
+from forebay.common.grpc.proto_wire import varint
 from forebay.store.mqtt.wire.errors import MqttError, Reason, malformed, violation
 
 MAX_STRING_BYTES = MAX_PROPERTIES_BYTES = 65_535

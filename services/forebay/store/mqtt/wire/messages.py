@@ -3,9 +3,10 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from forebay.common.grpc.proto_wire import varint
+from forebay.common.qualified_names import DEFAULT_HOST, qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import COPIES_HEADER
-from forebay.runtime.grpc.proto_wire import varint
+from forebay.protocols.store.copy_keys import COPIES_HEADER
 from forebay.store.budgets.memory_budget import Owner
 from forebay.store.mqtt.wire.fields import (
     MAX_STRING_BYTES,
@@ -19,7 +20,6 @@ from forebay.store.mqtt.wire.fields import (
 from forebay.store.mqtt.wire.packets import FORWARDED, PUBLISH, Publish
 from forebay.store.mqtt.wire.topics import check_topic, is_topic, swap_separators
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
-from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 
 class ClientKey(NamedTuple):

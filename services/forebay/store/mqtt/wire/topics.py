@@ -2,10 +2,10 @@
 
 from typing import Any, NamedTuple
 
+from forebay.protocols.store.topics import BRIDGE_STATES
+from forebay.protocols.store.topics import swap_separators as swap_separators
 from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.fields import is_valid_text
-from forebay.util.topics import BRIDGE_STATES
-from forebay.util.topics import swap_separators as swap_separators
 
 MAX_BYTES, MAX_LEVELS = 255, 32
 """Maximum bytes and levels of a topic or filter. The size limit is that of an AMQP routing key."""

@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Callable
 from math import inf
 
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
 from forebay.runtime.memory import HIGH, Pressure, ProcessMemory
 from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.budgets.fractions import HIGH_WHEN_FULL

@@ -6,8 +6,8 @@ Only the queues that have changed are measured again, so idle queues cost nothin
 from collections import Counter
 from collections.abc import Iterable
 
+from forebay.common.qualified_names import split
 from forebay.store.queueing.live_queue import LiveQueue
-from forebay.util.qualified_names import split
 
 
 class StoredBytes:

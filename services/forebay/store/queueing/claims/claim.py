@@ -12,10 +12,10 @@ from typing import NamedTuple
 
 import structlog
 
+from forebay.common.errors import FailedPreconditionError, invalid_field
+from forebay.common.grpc import proto_wire
 from forebay.msgstore.queue_index.marks import REMOVED
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, invalid_field
-from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.store.backing.incarnation import NOT_A_GAP, OWNER_MARK, RESERVED_MARK, Incarnation, Periods
 from forebay.store.backing.positions import get_levels, merged, remove_before

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from concurrent.futures import Executor
 from math import inf
 
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
 from forebay.store.queueing.commit import full_disk
 from forebay.store.queueing.commit.participant import CommitParticipant
 

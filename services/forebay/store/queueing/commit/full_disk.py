@@ -5,8 +5,8 @@ from collections.abc import Callable
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.msgstore import DiskFullError
-from forebay.runtime.clock import Clock
 from forebay.store.queueing.commit.contents import PendingContents
 from forebay.store.queueing.commit.participant import CommitParticipant
 from forebay.store.queueing.commit.schedule import CommitSchedule

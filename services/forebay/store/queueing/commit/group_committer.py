@@ -8,8 +8,8 @@ from typing import Literal, Protocol
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
-from forebay.runtime.clock import Clock
 from forebay.store.queueing.commit.checkpoints import Checkpoints
 from forebay.store.queueing.commit.contents import PendingContents
 from forebay.store.queueing.commit.full_disk import FullDisk

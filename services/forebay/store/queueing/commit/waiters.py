@@ -3,7 +3,7 @@
 import asyncio
 from typing import NamedTuple, Protocol
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 
 
 class CommitWaiter(Protocol):

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import copies_of, record_copies, visible_copies
+from forebay.protocols.store.copy_keys import copies_of, record_copies, visible_copies
 
 REJECTED = pb.DEATH_REASON_REJECTED
 EXPIRED = pb.DEATH_REASON_EXPIRED

@@ -5,6 +5,7 @@ from collections.abc import Callable, Mapping, Sequence, Set
 
 import structlog
 
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.monitoring.throttled_log import LogRate, NoticeLog, ThrottledLog
 from forebay.store.backing.run import Run, Span, spans_of, total
@@ -22,7 +23,6 @@ from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 from forebay.store.queueing.selection.trace import Action
-from forebay.util.qualified_names import qualify, split
 
 log = structlog.stdlib.get_logger(__name__)
 

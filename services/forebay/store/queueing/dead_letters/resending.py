@@ -6,9 +6,9 @@ A message that still reaches no target goes to the back of that queue.
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
 
+from forebay.common.errors import UnavailableError
 from forebay.msgstore.queue_index.records import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import UnavailableError
 from forebay.store.backing.run import Span
 from forebay.store.queueing.dead_letters.decision import STAYING, Outcome
 from forebay.store.queueing.dead_letters.forwarded import Forwarded

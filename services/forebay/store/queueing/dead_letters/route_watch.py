@@ -8,7 +8,7 @@ these dead letters again, unless their exchanges cannot route any message.
 from collections.abc import Callable
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import copies_of
+from forebay.protocols.store.copy_keys import copies_of
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 
 MAX_PROBES = 64

@@ -2,11 +2,11 @@
 
 from collections.abc import Sequence
 
+from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import copies_of, record_copies
+from forebay.protocols.store.copy_keys import copies_of, record_copies
 from forebay.store.queueing.limits import has_limit
 from forebay.store.queueing.spec import QueueSpec
-from forebay.util.qualified_names import qualify, split
 
 SET_ASIDE = "amq.set-aside"
 """Name of each virtual host's queue for undeliverable dead letters that may be dropped to free disk space."""

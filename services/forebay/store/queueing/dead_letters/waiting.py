@@ -9,8 +9,8 @@ from functools import cached_property
 from math import inf
 from random import Random
 
+from forebay.common.backoff import Backoff, BackoffSettings
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.backoff import Backoff, BackoffSettings
 from forebay.store.backing.run import Span
 from forebay.store.queueing.dead_letters.parked import LetterBatch, ParkedLetters
 from forebay.store.queueing.dead_letters.route_watch import RouteWatch

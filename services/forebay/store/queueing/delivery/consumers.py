@@ -19,9 +19,9 @@ from itertools import chain, count
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.common.clock import Clock
+from forebay.common.errors import FailedPreconditionError, ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.clock import Clock
-from forebay.runtime.errors import FailedPreconditionError, ServiceError
 from forebay.runtime.grpc.response_size import receive_limit
 from forebay.store.backing.run import Run
 from forebay.store.queueing.delivery.former_shares import FormerShares

@@ -34,8 +34,8 @@ from operator import itemgetter
 
 import structlog
 
+from forebay.common.errors import ServiceError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import ServiceError, UnavailableError
 from forebay.runtime.grpc.response_size import exceeds_receive_limit
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.backing.run import Run, Span, total

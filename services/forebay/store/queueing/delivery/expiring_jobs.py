@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from forebay.protocols.jobs import MIN_RESERVATION_SECONDS, yield_time
+from forebay.protocols.store.jobs import MIN_RESERVATION_SECONDS, yield_time
 from forebay.store.queueing.delivery.outstanding import OutstandingDeliveries
 from forebay.store.queueing.delivery.redelivery import delay_seconds
 from forebay.store.queueing.delivery.unowned import delivery_count

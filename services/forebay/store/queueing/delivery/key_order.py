@@ -22,7 +22,7 @@ from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice, takewhile
 
-from forebay.runtime.clock import Clock, wall_ms
+from forebay.common.clock import Clock, wall_ms
 from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.proxy import QueueProxy
 from forebay.store.backing.queue_reader import LOAD_BYTES, LOAD_MESSAGES, split_by_size

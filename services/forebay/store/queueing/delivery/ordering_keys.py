@@ -4,8 +4,8 @@ from collections.abc import Callable
 from hashlib import sha256
 
 from forebay.api.setting_values import OrderingKey
+from forebay.common.errors import FailedPreconditionError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError
 from forebay.store.backing.registry import BUILT_IN
 from forebay.store.queueing.spec import QueueSpec
 

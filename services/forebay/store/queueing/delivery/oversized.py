@@ -2,10 +2,10 @@
 
 from math import inf
 
+from forebay.common.plurals import Count
 from forebay.store.backing.run import Run, Span
 from forebay.store.queueing.delivery.chosen_messages import ChosenMessages
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
-from forebay.util.plurals import Count
 
 FIRST_DELAY = 1.0
 MAX_DELAY = 600.0

@@ -30,9 +30,9 @@ from itertools import islice
 from math import inf
 from typing import NamedTuple
 
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.jobs import checksum
-from forebay.runtime.errors import UnavailableError
+from forebay.protocols.store.jobs import checksum
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.protocol import set_deliveries
 from forebay.store.backing.run import Run, Span, spans_of

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Sequence
 from operator import add
 
+from forebay.common.grpc import proto_wire
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc import proto_wire
 from forebay.store.backing.run import Run, Span
 
 DELIVERIES = 1

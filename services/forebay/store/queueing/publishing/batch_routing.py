@@ -3,10 +3,10 @@
 from collections.abc import Sequence
 from functools import partial
 
+from forebay.common.turns import map_in_turns
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.publishing.router import MessageRouter
 from forebay.store.queueing.publishing.topology import KnownMatches
-from forebay.util.turns import map_in_turns
 
 REPETITIONS = 2
 """How often routing begins again in turns because queues, exchanges or bindings have changed meanwhile."""

@@ -6,9 +6,9 @@ This is needed because the delayed messages of all virtual hosts wait in one sha
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from forebay.common.qualified_names import split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.dead_letters.forwarded import Forwarded
-from forebay.util.qualified_names import split
 
 
 class DelayedBytes:

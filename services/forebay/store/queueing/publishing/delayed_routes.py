@@ -7,7 +7,7 @@ exchanges.
 from collections.abc import Callable
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import copies_of
+from forebay.protocols.store.copy_keys import copies_of
 from forebay.store.queueing.publishing import delays
 from forebay.store.queueing.publishing.topology import Topology
 

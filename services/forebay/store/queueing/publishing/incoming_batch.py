@@ -9,10 +9,10 @@ from itertools import groupby
 from operator import add, attrgetter, methodcaller
 from zlib import crc32
 
+from forebay.common.grpc import proto_wire
 from forebay.msgstore import embeds
 from forebay.msgstore.queue_index.records import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.grpc import proto_wire
 from forebay.store.backing.arrivals import Arrivals
 from forebay.store.queueing import expiry
 from forebay.store.queueing.publishing.messages import Messages

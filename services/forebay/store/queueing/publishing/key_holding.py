@@ -14,7 +14,7 @@ nothing, and the key stays blocked.
 
 from collections.abc import Mapping, Sequence
 
-from forebay.protocols.held_messages import HELD_BACK
+from forebay.protocols.store.held_messages import HELD_BACK
 from forebay.store.queueing.delivery.ordering_keys import find_conflict, key_reader
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.held_keys import HeldKeys

@@ -5,9 +5,9 @@ from functools import cached_property
 from itertools import repeat
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.common.errors import FieldViolation, InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import MigrationOctets, PublishOctets
-from forebay.runtime.errors import FieldViolation, InvalidArgumentError
 from forebay.store.queueing.publishing.publishers import GRPC_CLIENT, STORE, PublisherRules
 
 if TYPE_CHECKING:

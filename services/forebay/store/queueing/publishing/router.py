@@ -26,7 +26,7 @@ from forebay.msgstore import Put
 from forebay.msgstore.queue_index.marks import MAX_MARKS
 from forebay.msgstore.queue_index.records import embeds
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.copy_keys import copies_of
+from forebay.protocols.store.copy_keys import copies_of
 from forebay.store.queueing.commit.group_committer import GroupCommitter
 from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.admission import Admission

@@ -5,7 +5,7 @@ It charges each batch to the memory budget until its messages are confirmed or r
 
 from collections.abc import Callable
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm

@@ -6,12 +6,12 @@ from itertools import count, filterfalse
 from typing import NamedTuple
 
 from forebay.api.queue_settings import TOPIC_EXCHANGE as TOPIC_EXCHANGE
+from forebay.common.qualified_names import DEFAULT_HOST, qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.publishing import delays
 from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH, TYPES, Matcher, discard
 from forebay.store.queueing.publishing.exchange_types import Binding as Binding
 from forebay.store.queueing.publishing.exchange_types import ExchangeSpec as ExchangeSpec
-from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 BUILT_IN_EXCHANGES = {
     "": "direct",

@@ -6,13 +6,13 @@ Such a message is transient or unrouted. No I/O.
 from collections import defaultdict
 from collections.abc import Iterator, Sequence, Set
 
+from forebay.common.qualified_names import describe, split
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import UNROUTED, PendingConfirm
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE
 from forebay.store.queueing.queue_process import QueueProcess
-from forebay.util.qualified_names import describe, split
 
 
 def note_transient(

@@ -8,9 +8,9 @@ from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from itertools import groupby
 from typing import TYPE_CHECKING, cast
 
+from forebay.common.errors import FailedPreconditionError, UnavailableError, invalid_field
 from forebay.msgstore.queue_index.records import ranges
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.errors import FailedPreconditionError, UnavailableError, invalid_field
 from forebay.store.backing.positions import get_levels
 from forebay.store.backing.priority_queue import RANK
 from forebay.store.backing.registry import BUILT_IN

@@ -4,9 +4,9 @@ from collections.abc import Sized
 
 from google.protobuf.unknown_fields import UnknownFieldSet
 
+from forebay.common.errors import invalid_field
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.failures import reported_death
-from forebay.runtime.errors import invalid_field
+from forebay.protocols.store.failures import reported_death
 
 MAX_VALUES = 1000
 """Maximum number of values in a repeated field of a selector."""

@@ -8,9 +8,9 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from forebay.common.errors import ServiceError
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.protocols.failures import MAX_ERROR_BYTES
-from forebay.runtime.errors import ServiceError
+from forebay.protocols.store.failures import MAX_ERROR_BYTES
 from forebay.store.queueing.selection.matching import Matcher
 
 BUFFER_BYTES = 4 << 20

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from forebay.runtime.errors import UnavailableError
+from forebay.common.errors import UnavailableError
 from forebay.runtime.grpc.stream_monitor import COPIES, MIN_UNREAD
 from forebay.runtime.memory import PROCESS, ProcessMemory, headroom
 from forebay.store.budgets.intake import SMALL_BYTES

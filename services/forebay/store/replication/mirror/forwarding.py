@@ -9,15 +9,15 @@ from typing import Any, NoReturn, cast
 import grpc
 from grpc.aio import EOF, AioRpcError
 
-from forebay.protocols.referrals import ABOUT_POD, NO_PRIMARY, WATCH, WATCHES
-from forebay.runtime.errors import UnavailableError
-from forebay.runtime.grpc.cancellation import raise_if_interrupted
-from forebay.runtime.grpc.channel import ClientChannel
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc.cancellation import raise_if_interrupted
+from forebay.common.grpc.channel import ClientChannel
+from forebay.common.grpc.heartbeats import HEARTBEATS
+from forebay.common.grpc.login_metadata import AUTHORIZATION, QUALIFIED_RESPONSES, VIRTUAL_HOST
+from forebay.common.grpc.status import DETAILS_KEY
+from forebay.protocols.store.referrals import ABOUT_POD, NO_PRIMARY, WATCH, WATCHES
 from forebay.runtime.grpc.handlers import LOCAL, Behavior, Context, Handler, StreamContext, shape_of
-from forebay.runtime.grpc.heartbeats import HEARTBEATS
 from forebay.runtime.grpc.interceptor import REQUEST_ID, current_call, forwarded_caller
-from forebay.runtime.grpc.login_metadata import AUTHORIZATION, QUALIFIED_RESPONSES, VIRTUAL_HOST
-from forebay.runtime.grpc.status import DETAILS_KEY
 from forebay.store.replication.mirror.delivery_relay import DeliveryRelay
 from forebay.store.replication.mirror.publish_relay import Box, PublishRelay
 from forebay.store.replication.mirror.referrals import Referrals

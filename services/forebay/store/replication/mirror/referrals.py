@@ -1,6 +1,6 @@
 """Lets a mirror redirect gRPC clients to the primary, instead of forwarding their streams.
 
-`forebay.protocols.referrals` describes the protocol.
+`forebay.protocols.store.referrals` describes the protocol.
 """
 
 import asyncio
@@ -11,7 +11,12 @@ from hashlib import blake2b
 from grpc_health.v1.health_pb2 import HealthCheckResponse
 
 from forebay.api.v1alpha1.store import StoreSpec
-from forebay.protocols.referrals import (
+from forebay.common.errors import UnavailableError
+from forebay.common.grpc import heartbeats
+from forebay.common.grpc.heartbeats import HEARTBEATS
+from forebay.common.grpc.login_metadata import Metadata, read_credentials, read_virtual_host
+from forebay.common.network.address import parse_address
+from forebay.protocols.store.referrals import (
     ABOUT_POD,
     ACCEPTS,
     ADDRESS,
@@ -25,13 +30,8 @@ from forebay.protocols.referrals import (
     ROLE,
     for_any_caller,
 )
-from forebay.runtime.errors import UnavailableError
-from forebay.runtime.grpc import heartbeats
 from forebay.runtime.grpc.handlers import Context
-from forebay.runtime.grpc.heartbeats import HEARTBEATS
-from forebay.runtime.grpc.login_metadata import Metadata, read_credentials, read_virtual_host
 from forebay.runtime.grpc.open_calls import OpenCall
-from forebay.runtime.network.address import parse_address
 
 PROBE_SECONDS = 2.0
 """Seconds that a pod keeps a client's watch call open after its final answer about the primary.

@@ -13,6 +13,7 @@ from uuid import uuid4
 import structlog
 
 from forebay.api.v1alpha1 import IndexStorage, StoreSpec
+from forebay.common.clock import Clock
 from forebay.lifecycle import catalog_file
 from forebay.lifecycle.catalog import Catalog
 from forebay.msgstore import MessageStoreError, RealDisk
@@ -21,7 +22,6 @@ from forebay.msgstore.bodies.store import PERSISTENT
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.queue_index import summary
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.clock import Clock
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.tasks import finished, in_thread
 from forebay.store.backing.queue_directory import DATA, QUEUES

@@ -19,11 +19,11 @@ from itertools import islice
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.lifecycle.report import NAMES_SHOWN
 from forebay.msgstore.damage_log import DamageLog
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import MirrorComparison
-from forebay.runtime.clock import Clock
 from forebay.store.replication.primary.differences import Difference, ExpectedPart, PrimaryScan
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.primary.link import Link

@@ -3,7 +3,7 @@
 from collections import deque
 from collections.abc import Mapping
 
-from forebay.runtime.clock import Clock
+from forebay.common.clock import Clock
 
 TOLERATED_SECONDS = 0.2
 """Seconds that a commit may wait for a mirror before it counts as late.

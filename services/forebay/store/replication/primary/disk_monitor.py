@@ -10,8 +10,8 @@ from tempfile import TemporaryFile
 from time import perf_counter
 from typing import IO
 
+from forebay.common.os_features import sync_data, write_vector
 from forebay.runtime.service import Degradation
-from forebay.util.os_features import sync_data, write_vector
 
 PROBE_SECONDS = 1.0
 SAMPLES = 3

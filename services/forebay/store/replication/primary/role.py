@@ -7,10 +7,11 @@ from typing import NamedTuple, NoReturn
 
 import structlog
 
+from forebay.common.cancellation import shielded
+from forebay.common.clock import Clock
 from forebay.lifecycle.loss_recorder import LossRecorder, to_losses
 from forebay.lifecycle.set_aside import SetAside
 from forebay.pb.store.v1 import mirror_pb2 as pb
-from forebay.runtime.clock import Clock
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.errors import DeposedError
 from forebay.store.replication.candidate import MEMBER_SECONDS
@@ -25,7 +26,6 @@ from forebay.store.replication.primary.damage_survey import DamageSurvey
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.replication.primary.in_sync import HEARTBEAT_SECONDS, InSyncSet, OnCopies
 from forebay.store.replication.primary.repairs import Repairs
-from forebay.util.cancellation import shielded
 
 log = structlog.stdlib.get_logger(__name__)
 

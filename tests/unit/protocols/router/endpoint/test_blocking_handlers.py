@@ -7,10 +7,10 @@ import threading
 import pytest
 
 from forebay.client.router import DroppedError, QueueLimits
+from forebay.common.clock import SystemClock
 from forebay.protocols.router.endpoint import handlers
 from forebay.router.gateway.embedded import EmbeddedProcess
 from forebay.router.processes import ProcessTable
-from forebay.runtime import SystemClock
 from support.common.eventually import eventually
 from support.router.threads import Inbox
 from unit.router.switches import make_switch

@@ -13,8 +13,8 @@ from forebay.client.router import (
     QueueLimits,
     ThreadEndedError,
 )
+from forebay.common.ending import UNFINISHED, until
 from forebay.protocols.router.endpoint.thread_state import FINISHING
-from forebay.util.ending import UNFINISHED, until
 from support.router.threads import Inbox, undelivered
 from support.router.virtual import now, scenario, settle
 

@@ -1,0 +1,1 @@
+"""Reads manifests from files, without the resource models."""

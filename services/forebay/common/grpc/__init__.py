@@ -1,0 +1,1 @@
+"""gRPC channels, and the limits, heartbeats and error mapping that clients share with servers."""

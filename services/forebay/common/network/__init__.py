@@ -1,0 +1,1 @@
+"""Addresses, and the choice of a proxy."""

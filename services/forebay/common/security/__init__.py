@@ -1,0 +1,1 @@
+"""Certificate directories and TLS contexts."""

@@ -1,0 +1,1 @@
+"""Rules that a Store and its clients share."""
