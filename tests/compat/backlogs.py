@@ -8,7 +8,7 @@ from pathlib import Path
 
 from compat.wall_clock import set_wall_clock
 from forebay.client.conduit import ConduitNodeSettings, Node
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from support.announcer.server import AnnouncerServer
 from support.common.environment import DATA
 from support.common.releases import releases_since

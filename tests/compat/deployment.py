@@ -9,7 +9,7 @@ import psutil
 
 from forebay.client import make_message
 from forebay.client.conduit import ConduitNodeSettings, Node
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from support.announcer.server import AnnouncerServer
 from support.common.commands import start_command
 from support.common.eventually import eventually

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from compat.fixtures import pack, unpack
-from forebay.outfeed.token import HEADER_BYTES
+from forebay.outfeed.article_ref import HEADER_BYTES
 from forebay.spill import EntryLayout, Spill, SpillSettings
 from forebay.spill.compaction import Compactor
 from support.common.eventually import eventually

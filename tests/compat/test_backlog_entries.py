@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from forebay.outfeed.token import decode, decode_all
+from forebay.outfeed.article_ref import decode, decode_all
 from forebay_spark.compaction.tokens import parse_headers
 from support.common.environment import CHECKOUT
 

@@ -11,8 +11,8 @@ import pytest
 
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
-from forebay.feed_log.message_key import message_key
-from forebay.feed_log.record_copies import GUARD
+from forebay.feed_log_format.message_key import message_key
+from forebay.feed_log_format.record_copies import GUARD
 from forebay.pb.backup.v1.backup_pb2 import BackupRequest
 from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
 from forebay_spark.sources.data_directory import DataDirectory

@@ -26,10 +26,10 @@ from forebay.conduit.streams.attachments import Attachments
 from forebay.conduit.streams.declarations import Subscriber
 from forebay.conduit.streams.publisher import Publisher
 from forebay.conduit.streams.sample_counters import SampleCounters
-from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.declarations.events import DeclarationChange
 from forebay.protocols.conduit.errors import ConduitError, UnknownDeclarationError
 from forebay.protocols.conduit.listener import Listener
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from forebay.protocols.conduit.transport.discovery import Discovery
 from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.wire.messages import ResultStatus
@@ -42,11 +42,11 @@ if TYPE_CHECKING:
     from forebay.common.clock import Clock
     from forebay.conduit.durable.recovery import Recovered
     from forebay.conduit.settings import ClientSettings
-    from forebay.protocols.conduit.conduits.discards import Discard
-    from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.declarations.resource_definer import Definition
     from forebay.protocols.conduit.device import Device
+    from forebay.protocols.conduit.reliability.discards import Discard
+    from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
     from forebay.protocols.conduit.session.events import PeerEvent
     from forebay.protocols.conduit.session.problems import PeerProblem
     from forebay.protocols.conduit.settings import NodeSettings

@@ -9,8 +9,8 @@ from forebay.common.errors import invalid_field
 from forebay.conduit.node import PublisherOptions
 from forebay.conduit.streams.subscriber_queue import Slow
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from forebay.protocols.conduit.wire.messages import PERIODIC, Period, SubscriptionMode
 from forebay.protocols.conduit.wire.properties import Durability
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from math import inf
 
-from forebay.protocols.conduit.conduits.publisher import Congestion
+from forebay.protocols.conduit.reliability.publisher import Congestion
 
 
 @dataclass(frozen=True)

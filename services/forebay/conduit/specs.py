@@ -11,11 +11,11 @@ from forebay.api.v1alpha1.conduits import SequenceNumberWidth
 from forebay.common.errors import FieldError
 from forebay.conduit.settings import ClientSettings
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
-from forebay.protocols.conduit.conduits.publisher import Congestion
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.errors import SettingError
+from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.endpoints import Endpoint, parse_endpoint

@@ -10,7 +10,7 @@ from forebay.api.v1alpha1 import ConduitNode, Outfeed, Peerfeed, Resource
 from forebay.api.v1alpha1.workload import ServiceType
 from forebay.api.warning_rules import WarningRule, how_to_ignore, warnings_of
 from forebay.common.network.address import Address
-from forebay.hosting.defaults import Risk
+from forebay.hosting.risky_settings import Risk
 
 _SERVICE = re.compile(
     r"(?:[^.]+-\d+\.)?(?P<name>[^.]+)-(?P<role>conduitnode-pods|conduit-\d+|outfeed|outfeed-pods)"

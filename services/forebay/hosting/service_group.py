@@ -20,13 +20,13 @@ from forebay.common.errors import FailedPreconditionError
 from forebay.hosting.addresses import grpc_address, names_by_address, service_aliases
 from forebay.hosting.data_directories import warn_of_unused
 from forebay.hosting.default_broker import DefaultBroker
-from forebay.hosting.defaults import Risk, summarize, unchosen_defaults
 from forebay.hosting.documents import build_document, next_revision
 from forebay.hosting.host_options import HostOptions
 from forebay.hosting.local_logins import has_remote_user
 from forebay.hosting.local_services import recorded
 from forebay.hosting.managed_spills import EmbeddedValkeys, spill_of
 from forebay.hosting.revocations import read_stated
+from forebay.hosting.risky_settings import Risk, summarize, unchosen_defaults
 from forebay.hosting.service_kind import service_kind, service_resources
 from forebay.hosting.shutdown_limit import limit_shutdown
 from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, ResourceResult, Service, serve

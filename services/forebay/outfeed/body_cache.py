@@ -5,8 +5,8 @@ from collections import deque
 from collections.abc import Coroutine, Iterable, Sequence
 
 from forebay.msgstore import COLD, MessageStore
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.sending.feed import Bodies, OnLoaded
-from forebay.outfeed.token import Token
 
 RECENT_BYTES = 4 << 20
 """Maximum size in bytes of the in-memory cache of recent article bodies.
@@ -37,7 +37,7 @@ class BodyCache:
             size -= len(recent.pop(order.popleft()))
         self._recent_bytes = size
 
-    def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
+    def load(self, tokens: Sequence[ArticleRef], on_loaded: OnLoaded) -> Bodies | None:
         """Return the bodies of these articles in order, or None if some must be read from disk first.
 
         In that case, `on_loaded` receives the bodies later.

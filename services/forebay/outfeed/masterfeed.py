@@ -20,8 +20,9 @@ import structlog
 from forebay.common.cancellation import shielded
 from forebay.common.clock import Clock, wall_ms
 from forebay.common.turns import Turn
-from forebay.feed_log.log_segment import LogRecord
+from forebay.feed_log_format.log_segment import LogRecord
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
+from forebay.outfeed.article_ref import ArticleRef, make_tokens, message_key
 from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.disk_space import DiskFullTracker
 from forebay.outfeed.errors import ArticleError, HistoryFullError, IntakeFullError, LogFullError
@@ -29,7 +30,6 @@ from forebay.outfeed.incoming.article import Article, ArticleLimits, parse, prin
 from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
 from forebay.outfeed.incoming.path_header import with_identity
 from forebay.outfeed.incoming.routing import Routing
-from forebay.outfeed.token import Token, make_tokens, message_key
 from forebay.runtime.byte_budget import ByteBudget
 from forebay.runtime.monitoring.throttled_log import DETAILED, HOURLY, ThrottledLog
 
@@ -401,7 +401,7 @@ class Masterfeed:
             # They are in the feed log and will be sent; at worst a duplicate is accepted later.
             log.error("accepted articles could not be added to the history", articles=len(keys), reason=str(error))
 
-    def _fan_out(self, tokens: list[Token], bitmaps: list[int]) -> None:
+    def _fan_out(self, tokens: list[ArticleRef], bitmaps: list[int]) -> None:
         self.fan_out.head = tokens[-1].seq + 1
         distinct = set(bitmaps)
         for number in _bits(reduce(or_, distinct)):

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 
 from forebay.common.cancellation import shielded
 from forebay.common.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.components import OutfeedComponents
 from forebay.outfeed.incoming.article import message_id_problem, printable_id
-from forebay.outfeed.token import message_key
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 MAX_MESSAGE_IDS = 1000

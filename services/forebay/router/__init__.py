@@ -9,7 +9,7 @@ Begin with `switch`, which routes every message, then read `attachment` and `lin
 - receipt: a report that tells a sender whether its messages were delivered.
 - signal: a flow control message, such as a request to pause.
 - freight: the parcels, receipts and signals in one request or response.
-- outlet: the queue of outgoing traffic to one process or linked router.
+- output queue: the queue of outgoing traffic to one process or linked router.
 - job: a load-balanced message, which goes to only one member of a group of threads.
 - obituary: a notice that a process has crashed.
 - cut: a period in which two routers had no link.

@@ -27,7 +27,7 @@ class AttachStream:
         self._taken = asyncio.Event()
         """An event that is set whenever a response leaves the output queue to be written to the client process."""
         self._ended = False
-        attachment.outlet.wake = attachment.on_close = self._wakeup.set
+        attachment.output_queue.wake = attachment.on_close = self._wakeup.set
 
     def end(self) -> None:
         """End the stream to the client process, because the router is shutting down."""
@@ -56,7 +56,11 @@ class AttachStream:
         """
         with self._serving(opening, connection) as reading:
             connection.send(pb.AttachResponse(welcome=self._attachment.welcome()))
-            connection.accept, connection.pull, self._attachment.outlet.wake = self._accept, self._take, connection.wake
+            connection.accept, connection.pull, self._attachment.output_queue.wake = (
+                self._accept,
+                self._take,
+                connection.wake,
+            )
             connection.wake()
             while self._is_open and not reading.done():
                 self._wakeup.clear()

@@ -1,4 +1,4 @@
-"""The router's state for one connected client process: its named threads, requests and responses."""
+"""The router's state for one connected client process: its Router threads, requests and responses."""
 
 import secrets
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -26,7 +26,7 @@ from forebay.protocols.router.skal import (
     NOTICES,
 )
 from forebay.router.backlog import ThreadId
-from forebay.router.outlet import MAX_UNREAD_RECEIPTS
+from forebay.router.output_queue import MAX_UNREAD_RECEIPTS
 from forebay.router.registry import ThreadRecord
 from forebay.router.role_filter import RoleFilter
 from forebay.router.switch import Switch
@@ -60,9 +60,9 @@ class Attachment:
         self.process = hello.process
         self.incarnation = hello.incarnation
         self.principals = tuple(principals)
-        self.outlet = switch.outlet(hello.process)
+        self.output_queue = switch.output_queue(hello.process)
         # An earlier crash happened before the process started, or another router has reported it.
-        self.outlet.crashes_since = switch.clock.monotonic()
+        self.output_queue.crashes_since = switch.clock.monotonic()
         self.threads: dict[str, int] = {}
         """The client process's registered Router threads, as a map from name to unique ID (incarnation)."""
         self.since_ms = wall_ms(switch.clock)
@@ -121,12 +121,12 @@ class Attachment:
             "held_tickets": self._held_tickets,
             "stopped": self._stopped,
         }
-        switch.outlets.add(self.outlet)
+        switch.output_queues.add(self.output_queue)
 
     @property
     def backlogged(self) -> bool:
         """Whether so many responses are unread that the router must stop reading the process's requests."""
-        return self.outlet.backlogged or len(self._registrations) >= MAX_UNREAD_RECEIPTS
+        return self.output_queue.backlogged or len(self._registrations) >= MAX_UNREAD_RECEIPTS
 
     def handle(self, request: pb.AttachRequest) -> None:
         """Handle a request from the process."""
@@ -159,10 +159,10 @@ class Attachment:
         for membership in changes:
             self._membership(membership)
         for group in filter(self._has_members, rejoined):
-            switch.replay_broadcasts(group, self.outlet)
+            switch.replay_broadcasts(group, self.output_queue)
 
     def _has_members(self, group: str) -> bool:
-        return self._switch.groups.members_at(group, self.outlet) > 0
+        return self._switch.groups.members_at(group, self.output_queue) > 0
 
     def _alarms(self, alarms: Iterable[pb.Alarm]) -> None:
         for alarm in alarms:
@@ -172,7 +172,7 @@ class Attachment:
         ended = set()
         for name in names:
             if self.threads.pop(name, None) is not None:
-                self._switch.remove_thread(name, self.outlet)
+                self._switch.remove_thread(name, self.output_queue)
                 self._switch.unknown_recipients.ended([name])
                 ended.add(name)
         self._joined = {joined for joined in self._joined if joined[1] not in ended}
@@ -185,7 +185,7 @@ class Attachment:
     def request_stop(self) -> None:
         """Ask the client process to stop sending, because the router is shutting down."""
         self._stop_due = self._beat = True
-        self.outlet.wake()
+        self.output_queue.wake()
 
     def _stopped(self, stopped: bool) -> None:
         self._awaits_stop = False
@@ -197,7 +197,7 @@ class Attachment:
         That is assumed if the connection has ended, or if the in-memory output queue is empty and the router is not
         waiting for the client to stop sending. Spilled messages and buffered broadcasts are not considered.
         """
-        return self.over or (self.outlet.is_empty and not self._awaits_stop)
+        return self.over or (self.output_queue.is_empty and not self._awaits_stop)
 
     def _heartbeat_confirmed(self, milliseconds: int) -> None:
         if milliseconds == self.welcome().heartbeat_ms:
@@ -214,11 +214,11 @@ class Attachment:
     def _hold_broadcasts(self, threads: Mapping[str, bool]) -> None:
         for name, held in threads.items():
             if self._holds_broadcasts and name in self.threads:
-                self._switch.held_broadcasts.set_held(self.outlet, ThreadId(name, self.threads[name]), held=held)
+                self._switch.held_broadcasts.set_held(self.output_queue, ThreadId(name, self.threads[name]), held=held)
 
     def _held_tickets(self, tickets: Mapping[str, int]) -> None:
         for name, ticket in tickets.items():
-            self._switch.held_broadcasts.confirm(self.outlet, name, ticket)
+            self._switch.held_broadcasts.confirm(self.output_queue, name, ticket)
 
     def _birth(self, birth: pb.Birth) -> None:
         state, problem = self._validate(birth.name, birth.incarnation)
@@ -231,7 +231,7 @@ class Attachment:
                 ThreadRecord(
                     birth.name,
                     birth.incarnation,
-                    self.outlet,
+                    self.output_queue,
                     self.process,
                     self._switch.settings.router,
                     since_ms,
@@ -239,7 +239,7 @@ class Attachment:
             )
             if self._holds_broadcasts:
                 thread = ThreadId(birth.name, birth.incarnation)
-                self._switch.held_broadcasts.resume(self.outlet, thread, had_backlog=birth.has_backlog)
+                self._switch.held_broadcasts.resume(self.output_queue, thread, had_backlog=birth.has_backlog)
         self.register(birth.name[: MAX_NAME_LENGTH + 1], birth.incarnation, state, problem)
 
     def _validate(self, name: str, incarnation: int) -> tuple[pb.RegistrationState, str]:
@@ -273,7 +273,7 @@ class Attachment:
     def restrict(self, denied: frozenset[str]) -> None:
         """Set the operations, such as sending or receiving, that the client process's role denies.
 
-        If it may not receive, its named threads that have joined groups are removed.
+        If it may not receive, its Router threads that have joined groups are removed.
         """
         if denied == (self._role.denied if self._role else frozenset()):
             return
@@ -298,7 +298,7 @@ class Attachment:
         """
         self._switch.unknown_recipients.ended(problems)
         for name, problem in problems.items():
-            self._switch.remove_thread(name, self.outlet)
+            self._switch.remove_thread(name, self.output_queue)
             self.register(name, self.threads.pop(name), pb.REGISTRATION_STATE_DENIED, problem)
         self._joined = {joined for joined in self._joined if joined[1] not in problems}
 
@@ -312,7 +312,7 @@ class Attachment:
     def register(self, name: str, incarnation: int, state: pb.RegistrationState, problem: str = "") -> None:
         """Queue a response that tells the client process whether its Router thread `name` is registered."""
         self._registrations.append(pb.Registration(name=name, incarnation=incarnation, state=state, problem=problem))
-        self.outlet.wake()
+        self.output_queue.wake()
 
     def evict(self, name: str, problem: str) -> None:
         """Unregister this client's endpoint `name`, because another router registered the same name earlier.
@@ -320,8 +320,8 @@ class Attachment:
         `problem` is the explanation that is sent to the client.
         """
         incarnation = self.threads.pop(name, 0)
-        self._switch.held_broadcasts.detach(self.outlet, name)
-        self._switch.remove_thread(name, self.outlet)
+        self._switch.held_broadcasts.detach(self.output_queue, name)
+        self._switch.remove_thread(name, self.output_queue)
         self.register(name, incarnation, pb.REGISTRATION_STATE_TAKEN, problem)
 
     def _membership(self, membership: pb.Membership) -> None:
@@ -329,12 +329,12 @@ class Attachment:
         if thread not in self.threads:
             return
         if membership.leave:
-            switch.leave(group, thread, self.outlet)
+            switch.leave(group, thread, self.output_queue)
             self._joined.discard((group, thread))
         elif self._refuses_members([thread]):
             return
         elif is_group(group) and len(self._joined) < switch.settings.max_groups:
-            switch.join(group, thread, self.outlet)
+            switch.join(group, thread, self.output_queue)
             self._joined.add((group, thread))
         else:
             comment = (
@@ -347,7 +347,7 @@ class Attachment:
         for part, value in freight.ListFields():
             if part.name == "parcels":
                 parcels = [parcel for parcel in value if self._admits(parcel)]
-                switch.parcels(filter(role.admits_sent, parcels) if role else parcels, self.outlet)
+                switch.parcels(filter(role.admits_sent, parcels) if role else parcels, self.output_queue)
             elif part.name == "signals":
                 switch.signals(self._answers(value, _SENDER))
             elif part.name == "receipts":
@@ -446,21 +446,25 @@ class Attachment:
             self._holds_broadcasts = self._welcome_due = True
         if self._welcome_due or now - self._last_sent >= HEARTBEAT_DUE * min(self.interval, terms.interval):
             self._beat = True
-            self.outlet.wake()
+            self.output_queue.wake()
 
     @property
     def has_backlog(self) -> bool:
         """Whether any traffic is waiting to be routed to the client process, either in memory or spilled to Redis."""
-        return not self.outlet.is_empty or self.outlet.spilling or self.outlet in self._switch.held_broadcasts.processes
+        return (
+            not self.output_queue.is_empty
+            or self.output_queue.spilling
+            or self.output_queue in self._switch.held_broadcasts.processes
+        )
 
     def take(self) -> pb.AttachResponse | None:
         """Build the next response to the client from the queued data, or return None if there is none."""
-        if self.outlet in self._switch.held_broadcasts.processes:
-            self._switch.held_broadcasts.forward(self.outlet)
-        if self.outlet.is_empty and not (self._registrations or self._beat):
+        if self.output_queue in self._switch.held_broadcasts.processes:
+            self._switch.held_broadcasts.forward(self.output_queue)
+        if self.output_queue.is_empty and not (self._registrations or self._beat):
             return None
         response = pb.AttachResponse()
-        if not (self.outlet.fill(response.freight) or self._registrations or self._beat):
+        if not (self.output_queue.fill(response.freight) or self._registrations or self._beat):
             return None
         if self._role:
             self._role.withhold(response.freight)
@@ -498,7 +502,7 @@ class Attachment:
             obituary = pb.Obituary(
                 id=secrets.token_hex(12), process=self.process, threads=part, reason=reason, since_ms=since_ms
             )
-            self._switch.obituary(obituary, self.outlet)
+            self._switch.obituary(obituary, self.output_queue)
 
     def close(self) -> None:
         """Remove the process's threads and its output queue."""
@@ -506,12 +510,12 @@ class Attachment:
         may_return = self.monitored and not self.left
         for name in self.threads:
             if may_return:
-                self._switch.held_broadcasts.detach(self.outlet, name)
-            self._switch.remove_thread(name, self.outlet)
+                self._switch.held_broadcasts.detach(self.output_queue, name)
+            self._switch.remove_thread(name, self.output_queue)
         self.threads = {}
-        self._switch.outlets.discard(self.outlet)
-        self._switch.release(self.outlet.close())
-        self.outlet.wake()
+        self._switch.output_queues.discard(self.output_queue)
+        self._switch.release(self.output_queue.close())
+        self.output_queue.wake()
         self.on_close()
 
 

@@ -9,8 +9,8 @@ from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.outlet import Outlet
-from forebay.router.settings import OutletLimits
+from forebay.router.output_queue import OutputQueue
+from forebay.router.settings import OutputQueueLimits
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -19,14 +19,14 @@ _tickets = count(1)
 
 
 class ThreadId(NamedTuple):
-    """Identifies a named thread (message endpoint) across connections and routers."""
+    """Identifies a Router thread across connections and routers."""
 
     name: str
     incarnation: int
 
 
 class Fate(Enum):
-    """What happens to the broadcasts queued for a slow named thread when this router stops keeping them."""
+    """What happens to the broadcasts queued for a slow Router thread when this router stops keeping them."""
 
     DELIVERED = auto()
     DISCARDED = auto()
@@ -44,21 +44,21 @@ class StoredParcel(NamedTuple):
     entry_id: bytes
 
 
-class Backlog:
-    """The broadcasts that wait at the router for one slow named thread (message endpoint).
+class BroadcastBacklog:
+    """The broadcasts that wait at the router for one slow Router thread.
 
     The batches are in four stages. From oldest to newest, they are sent but unconfirmed, read back from Redis, stored
     in Redis, or not yet written there.
     """
 
-    def __init__(self, thread: ThreadId, limits: OutletLimits, *, is_adopted: bool) -> None:
+    def __init__(self, thread: ThreadId, limits: OutputQueueLimits, *, is_adopted: bool) -> None:
         """Create the queue of broadcasts for a slow Router thread.
 
         `is_adopted` means that an earlier router may have left broadcasts for this thread in Redis.
         """
         self.thread = thread
         self.limits = limits
-        self.process: Outlet | None = None
+        self.process: OutputQueue | None = None
         """The output queue to the thread's process, or None while the thread is disconnected."""
         self.is_held = False
         """Whether the slow Router thread has asked the router to stop delivering broadcasts to it for now."""
@@ -176,7 +176,7 @@ class Backlog:
         self._unconfirmed.clear()
         self.wake()
 
-    def forward(self, process: Outlet) -> bool:
+    def forward(self, process: OutputQueue) -> bool:
         """Move buffered broadcasts to the client's output queue, `process`, for as long as it has room.
 
         Return True if the recipient has caught up: no broadcast is left in this backlog, and the recipient can take

@@ -1,4 +1,4 @@
-"""Buffers broadcasts separately for each endpoint (Router thread) that is too slow to keep up.
+"""Buffers broadcasts separately for each Router thread that is too slow to keep up.
 
 The other endpoints of the same client process are not delayed. The process still receives each broadcast immediately,
 with a list of the slow endpoints that must skip it. The buffered broadcasts are kept if the client reconnects.
@@ -12,11 +12,11 @@ from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import MULTICAST
 from forebay.protocols.router.message import ENVELOPE_BYTES
-from forebay.router.backlog import Backlog, Fate, ThreadId
+from forebay.router.backlog import BroadcastBacklog, Fate, ThreadId
 from forebay.router.group_routes import GroupRoutes
-from forebay.router.outlet import Outlet
+from forebay.router.output_queue import OutputQueue
 from forebay.router.registry import ThreadRegistry
-from forebay.router.settings import OutletLimits
+from forebay.router.settings import OutputQueueLimits
 
 MAX_NAME_BYTES = ENVELOPE_BYTES // 2
 """Limit on the total bytes of the names of one client process's slow Router threads.
@@ -30,13 +30,13 @@ RETURN_SECONDS = 120.0
 
 
 class _Detached(NamedTuple):
-    backlog: Backlog
+    backlog: BroadcastBacklog
     groups: Collection[str]
     since: float
 
 
 class HeldBroadcasts:
-    """Buffers broadcasts for Router threads (message endpoints) that cannot keep up.
+    """Buffers broadcasts for Router threads that cannot keep up.
 
     Each such thread has its own queue, called its backlog.
     """
@@ -45,12 +45,12 @@ class HeldBroadcasts:
         self, groups: GroupRoutes, registry: ThreadRegistry, router: str, clock: Clock, on_loss: Callable[[int], None]
     ) -> None:
         """Create an empty table. `on_loss` is called with the number of messages in a backlog that is discarded."""
-        self.processes: dict[Outlet, dict[str, Backlog]] = {}
+        self.processes: dict[OutputQueue, dict[str, BroadcastBacklog]] = {}
         """The broadcast backlogs of connected threads, by their process's output queue and their name."""
         self.detached: dict[ThreadId, _Detached] = {}
         """The buffered broadcasts of each slow Router thread that has disconnected, kept in case it reconnects."""
-        self.on_created: Callable[[Backlog], None] = lambda _: None
-        self._absent: dict[str, dict[ThreadId, Backlog]] = {}
+        self.on_created: Callable[[BroadcastBacklog], None] = lambda _: None
+        self._absent: dict[str, dict[ThreadId, BroadcastBacklog]] = {}
         """The buffered broadcasts (backlogs) of disconnected Router threads, by group name and then by thread.
 
         A thread is listed under each group that it had joined.
@@ -61,12 +61,12 @@ class HeldBroadcasts:
         self._clock = clock
         self._on_loss = on_loss
 
-    def queues(self) -> set[Backlog]:
+    def queues(self) -> set[BroadcastBacklog]:
         """Return the broadcast queues (backlogs) of all slow Router threads, connected or disconnected."""
         connected = {backlog for threads in self.processes.values() for backlog in threads.values()}
         return connected | {kept.backlog for kept in self.detached.values()}
 
-    def set_held(self, process: Outlet, thread: ThreadId, *, held: bool) -> None:
+    def set_held(self, process: OutputQueue, thread: ThreadId, *, held: bool) -> None:
         """Start buffering the broadcasts for a slow Router thread or, if `held` is False, resume delivering them."""
         if held:
             self._connect(process, thread, is_adopted=False)
@@ -75,7 +75,7 @@ class HeldBroadcasts:
             backlog.wake()
             process.wake()
 
-    def resume(self, process: Outlet, thread: ThreadId, *, had_backlog: bool) -> None:
+    def resume(self, process: OutputQueue, thread: ThreadId, *, had_backlog: bool) -> None:
         """Resume sending an endpoint the broadcasts that were buffered for it before it reconnected.
 
         They may have been buffered by this router or, if `had_backlog` is set, by the endpoint's previous router.
@@ -83,14 +83,14 @@ class HeldBroadcasts:
         if had_backlog or thread in self.detached:
             self._connect(process, thread, is_adopted=True)
 
-    def _connect(self, process: Outlet, thread: ThreadId, *, is_adopted: bool) -> None:
+    def _connect(self, process: OutputQueue, thread: ThreadId, *, is_adopted: bool) -> None:
         names = self.processes.get(process, {})
         if thread.name in names or sum(len(name.encode()) + NAME_OVERHEAD for name in names) >= MAX_NAME_BYTES:
             return
         if thread in self.detached:
             backlog = self._take_detached(thread)
         else:
-            backlog = Backlog(thread, process.limits, is_adopted=is_adopted)
+            backlog = BroadcastBacklog(thread, process.limits, is_adopted=is_adopted)
             self.on_created(backlog)
         backlog.process = process
         backlog.wake()
@@ -102,17 +102,19 @@ class HeldBroadcasts:
         This does nothing if the endpoint is now connected to another router.
         """
         if not self._has_moved(thread):
-            backlog = Backlog(thread, OutletLimits(), is_adopted=True)
+            backlog = BroadcastBacklog(thread, OutputQueueLimits(), is_adopted=True)
             self.on_created(backlog)
             self._keep(backlog, ())
 
-    def confirm(self, process: Outlet, thread: str, ticket: int) -> None:
+    def confirm(self, process: OutputQueue, thread: str, ticket: int) -> None:
         """Record that a slow Router thread has received its buffered broadcasts, up to the batch number `ticket`."""
         if backlog := self.processes.get(process, {}).get(thread):
             backlog.confirm(ticket)
             process.wake()
 
-    def split(self, parcel: pb.Parcel, group: str, process: Outlet) -> tuple[list[Backlog], pb.Parcel | None]:
+    def split(
+        self, parcel: pb.Parcel, group: str, process: OutputQueue
+    ) -> tuple[list[BroadcastBacklog], pb.Parcel | None]:
         """Divide a broadcast between a process's slow group members and its other members.
 
         Return the slow members' backlogs, and a copy of the broadcast for the others, or None if there are no others.
@@ -126,7 +128,7 @@ class HeldBroadcasts:
         shared.MergeFrom(parcel)
         return backlogs, shared
 
-    def absent_members(self, group: str) -> list[Backlog]:
+    def absent_members(self, group: str) -> list[BroadcastBacklog]:
         """Return the backlogs of a group's members that are disconnected."""
         return list(self._absent.get(group, {}).values())
 
@@ -137,11 +139,11 @@ class HeldBroadcasts:
         """
         return any(
             backlog.is_congested and self._groups.is_member(group, name)
-            for process in self._groups.outlets(group)
+            for process in self._groups.output_queues(group)
             for name, backlog in self.processes.get(process, {}).items()
         )
 
-    def forward(self, process: Outlet) -> None:
+    def forward(self, process: OutputQueue) -> None:
         """Move the buffered broadcasts of a process's slow Router threads to its output queue, as room allows.
 
         For a thread that has caught up, stop buffering, and send an empty batch to tell it so.
@@ -152,7 +154,7 @@ class HeldBroadcasts:
                 self._disconnect(process, thread)
                 self._end(backlog, Fate.DELIVERED)
 
-    def detach(self, process: Outlet, thread: str) -> None:
+    def detach(self, process: OutputQueue, thread: str) -> None:
         """Keep the buffered broadcasts, if any, of an endpoint that has disconnected and may reconnect.
 
         Call this before the endpoint is removed from its groups, because it records those groups in order to keep
@@ -161,7 +163,7 @@ class HeldBroadcasts:
         if backlog := self._disconnect(process, thread):
             self._keep(backlog, frozenset(self._groups.of(thread)))
 
-    def discard(self, process: Outlet, thread: str) -> None:
+    def discard(self, process: OutputQueue, thread: str) -> None:
         """Discard any broadcasts that are buffered for a Router thread, because the thread has ended."""
         if backlog := self._disconnect(process, thread):
             self._end(backlog, Fate.DISCARDED)
@@ -192,14 +194,14 @@ class HeldBroadcasts:
         entry = self._registry.entries.get(thread.name)
         return entry is not None and entry.incarnation == thread.incarnation and entry.router != self._router
 
-    def _keep(self, backlog: Backlog, groups: Collection[str]) -> None:
+    def _keep(self, backlog: BroadcastBacklog, groups: Collection[str]) -> None:
         if backlog.thread in self.detached:
             self._take_detached(backlog.thread)
         self.detached[backlog.thread] = _Detached(backlog, groups, self._clock.monotonic())
         for group in groups:
             self._absent.setdefault(group, {})[backlog.thread] = backlog
 
-    def _take_detached(self, thread: ThreadId) -> Backlog:
+    def _take_detached(self, thread: ThreadId) -> BroadcastBacklog:
         detached = self.detached.pop(thread)
         for group in detached.groups:
             del self._absent[group][thread]
@@ -207,7 +209,7 @@ class HeldBroadcasts:
                 del self._absent[group]
         return detached.backlog
 
-    def _disconnect(self, process: Outlet, thread: str) -> Backlog | None:
+    def _disconnect(self, process: OutputQueue, thread: str) -> BroadcastBacklog | None:
         threads = self.processes.get(process, {})
         if backlog := threads.pop(thread, None):
             backlog.disconnect()
@@ -215,7 +217,7 @@ class HeldBroadcasts:
                 del self.processes[process]
         return backlog
 
-    def _end(self, backlog: Backlog, fate: Fate) -> None:
+    def _end(self, backlog: BroadcastBacklog, fate: Fate) -> None:
         if backlog.thread in self.detached:
             self._take_detached(backlog.thread)
         backlog.fate = fate

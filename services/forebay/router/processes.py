@@ -14,7 +14,7 @@ from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
 
 if TYPE_CHECKING:
-    from forebay.router.outlet import Outlet
+    from forebay.router.output_queue import OutputQueue
 
 RETRY_SECONDS = 1.0
 CHECKS_PER_HEARTBEAT = 4
@@ -27,7 +27,7 @@ class ProcessTable:
 
     def __init__(self, switch: Switch) -> None:
         self._switch = switch
-        self._attached: dict[Outlet, Attachment] = {}
+        self._attached: dict[OutputQueue, Attachment] = {}
         self._latest: dict[int, Attachment] = {}
         """The most recent connection of each client process, by the unique ID (incarnation) of the process."""
         self._alive_at: OrderedDict[str, float] = OrderedDict()
@@ -64,9 +64,9 @@ class ProcessTable:
         former = self._former(hello, principals)
         attachment = Attachment(self._switch, hello, principals)
         if former:
-            attachment.outlet.adopt(former.outlet)
+            attachment.output_queue.adopt(former.output_queue)
             self._supersede(former)
-        self._attached[attachment.outlet] = attachment
+        self._attached[attachment.output_queue] = attachment
         self._latest[hello.incarnation] = attachment
         self._end_crash_alarms(hello)
         return attachment
@@ -115,19 +115,19 @@ class ProcessTable:
 
     def detach(self, attachment: Attachment) -> None:
         """Remove an attachment whose stream has ended."""
-        self._attached.pop(attachment.outlet, None)
+        self._attached.pop(attachment.output_queue, None)
         if self._latest.get(attachment.incarnation) is attachment:
             del self._latest[attachment.incarnation]
             if (origin := self._origin(attachment.process)) in self._alive_at:
                 self._alive_at[origin] = min(self._alive_at[origin], self._switch.clock.wall())
 
     def evict(self, entry: ThreadRecord, problem: str | None) -> None:
-        """Remove a local named thread whose name now belongs to a thread at another router.
+        """Remove a local Router thread whose name now belongs to a thread at another router.
 
         `problem` describes the conflict. If it is None, the thread's process has moved to that router, and its
         connection here is closed. If the process is in fact still here, it reconnects.
         """
-        if attachment := self._attached.get(entry.outlet):
+        if attachment := self._attached.get(entry.output_queue):
             if problem:
                 attachment.evict(entry.name, problem)
             else:

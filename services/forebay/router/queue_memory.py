@@ -3,9 +3,9 @@
 from collections.abc import Callable, Collection
 from dataclasses import replace
 
-from forebay.router.backlog import Backlog
-from forebay.router.outlet import Outlet
-from forebay.router.settings import OutletLimits, RouterSettings
+from forebay.router.backlog import BroadcastBacklog
+from forebay.router.output_queue import OutputQueue
+from forebay.router.settings import OutputQueueLimits, RouterSettings
 from forebay.runtime.memory import HIGH, resident_bytes
 
 QUEUES_SHARE = 0.25
@@ -20,13 +20,15 @@ class QueueMemory:
         self.is_short = False
         self._resident = resident
 
-    def limits(self, outlets: Collection[Outlet | Backlog], settings: RouterSettings) -> OutletLimits:
+    def limits(
+        self, output_queues: Collection[OutputQueue | BroadcastBacklog], settings: RouterSettings
+    ) -> OutputQueueLimits:
         """Return the size limits that currently apply to each output queue.
 
         They are lower than configured while the router is short of memory.
         """
-        sizes = [outlet.nbytes for outlet in outlets if outlet.nbytes]
-        total, budget, limits = sum(sizes), int(settings.memory * QUEUES_SHARE), settings.outlets
+        sizes = [output_queue.nbytes for output_queue in output_queues if output_queue.nbytes]
+        total, budget, limits = sum(sizes), int(settings.memory * QUEUES_SHARE), settings.output_queues
         if self.is_short:
             self.is_short = total > budget // 4
         else:

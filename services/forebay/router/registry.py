@@ -1,21 +1,21 @@
-"""The directory of all Router threads (message endpoints) in this router's domain, and how to reach each one."""
+"""The directory of all Router threads in this router's domain, and how to reach each one."""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import islice
 
-from forebay.router.outlet import Outlet
+from forebay.router.output_queue import OutputQueue
 
 
 @dataclass(frozen=True, slots=True)
 class ThreadRecord:
-    """A named thread (message endpoint) that is registered in the domain."""
+    """A Router thread that is registered in the domain."""
 
     name: str
     """Name of the thread, without the domain."""
     incarnation: int
-    outlet: Outlet
+    output_queue: OutputQueue
     """The output queue to the thread's process, or to the router that the process is attached to."""
     process: str
     """Name of its process."""
@@ -26,7 +26,7 @@ class ThreadRecord:
 
 
 class ThreadRegistry:
-    """The domain's named threads (message endpoints), by their unique names."""
+    """The domain's Router threads, by their unique names."""
 
     def __init__(self) -> None:
         self.entries: dict[str, ThreadRecord] = {}
@@ -43,10 +43,10 @@ class ThreadRegistry:
             self._names.insert(index, entry.name)
         self.entries[entry.name] = entry
 
-    def remove(self, name: str, outlet: Outlet) -> bool:
+    def remove(self, name: str, output_queue: OutputQueue) -> bool:
         """Remove a thread if it is reached through this output queue, and return whether it was."""
         entry = self.entries.get(name)
-        if entry is None or entry.outlet is not outlet:
+        if entry is None or entry.output_queue is not output_queue:
             return False
         del self.entries[name]
         # Deleting a name moves all later ones, so the end of a process with many threads would take quadratic time.
@@ -54,9 +54,9 @@ class ThreadRegistry:
             self._names = list(filter(self.entries.__contains__, self._names))
         return True
 
-    def at(self, outlet: Outlet) -> list[ThreadRecord]:
-        """Return the registered endpoints whose messages are sent through the output queue `outlet`."""
-        return [entry for entry in self.entries.values() if entry.outlet is outlet]
+    def at(self, output_queue: OutputQueue) -> list[ThreadRecord]:
+        """Return the registered endpoints whose messages are sent through the output queue `output_queue`."""
+        return [entry for entry in self.entries.values() if entry.output_queue is output_queue]
 
     def page(self, after: str, prefix: str, count: int) -> Iterator[ThreadRecord]:
         """Yield up to `count` threads whose names have the prefix and sort after `after`."""

@@ -26,7 +26,7 @@ def service_metrics(node: RouterNode) -> Iterable[Metric]:
     yield _gauge(
         "stalled", "Processes and routers whose output queue is full, so that their senders are paused.", switch.stalled
     )
-    waiting = sum(queue.nbytes for queue in switch.outlets | switch.links | switch.held_broadcasts.queues())
+    waiting = sum(queue.nbytes for queue in switch.output_queues | switch.links | switch.held_broadcasts.queues())
     yield _gauge("waiting_bytes", "Bytes of messages queued in memory.", waiting)
     spilled = node.spilled_bytes
     yield _gauge("spilled_bytes", "Bytes of messages queued in the Spill.", spilled)

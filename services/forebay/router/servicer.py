@@ -113,7 +113,7 @@ class RouterServicer(GeneratedServicer):
             raise UnavailableError("the router is shutting down: call again", reason="DROPPED")
 
     async def Subscribe(self, request_iterator: AsyncIterator[pb.SubscribeRequest], context: Context) -> None:
-        """Register an endpoint (Router thread) on the caller's behalf, and stream its messages to the caller."""
+        """Register a Router thread on the caller's behalf, and stream its messages to the caller."""
         gateway = self._node().gateway
         if (opening := await read_first_request(request_iterator, self._ending, stopping)) is None:
             return

@@ -11,16 +11,16 @@ from forebay.protocols.router.liveness import HeartbeatTerms
 
 @dataclass(frozen=True)
 class NameRule:
-    """A rule for which endpoint (thread) names a client may register, based on its certificate."""
+    """A rule for which Router thread names a client may register, based on its certificate."""
 
     principal: str
     """Glob for the names in a certificate. `*` also matches callers without one."""
     names: Sequence[str]
-    """Globs of the endpoint (thread) names that the matching clients may register."""
+    """Globs of the Router thread names that the matching clients may register."""
 
 
 @dataclass(frozen=True)
-class OutletLimits:
+class OutputQueueLimits:
     """Limits of the output queue to one process or link, in bytes of messages."""
 
     high: int = 8 * MEBIBYTE
@@ -66,7 +66,7 @@ class RouterSettings:
     """Maximum number of group memberships per process."""
     memory: int = 1024 * MEBIBYTE
     """Memory limit of the process."""
-    outlets: OutletLimits = field(default_factory=OutletLimits)
+    output_queues: OutputQueueLimits = field(default_factory=OutputQueueLimits)
     names: Sequence[NameRule] = ()
     """Rules for which client may register which Router thread names. If empty, any client may use any name."""
 

@@ -8,7 +8,7 @@ from forebay.api.v1alpha1 import LinkTransport
 from forebay.common.network.address import with_alias
 from forebay.router.links.settings import DomainRule, LinkSettings
 from forebay.router.links.window import RetrySettings
-from forebay.router.settings import NameRule, OutletLimits, RouterSettings
+from forebay.router.settings import NameRule, OutputQueueLimits, RouterSettings
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -26,14 +26,14 @@ def router_settings(spec: RouterSpec, name: str) -> RouterSettings:
         max_processes=spec.max_processes,
         max_threads=spec.max_threads,
         memory=spec.memory,
-        outlets=outlet_limits(spec.queues),
+        output_queues=output_queue_limits(spec.queues),
         names=tuple(NameRule(rule.principal, rule.names) for rule in spec.names),
     )
 
 
-def outlet_limits(queues: RouterQueues) -> OutletLimits:
+def output_queue_limits(queues: RouterQueues) -> OutputQueueLimits:
     """Convert `spec.queues`."""
-    return OutletLimits(high=queues.high, low=queues.low, limit=queues.limit)
+    return OutputQueueLimits(high=queues.high, low=queues.low, limit=queues.limit)
 
 
 def retry_settings(retry: LinkRetry) -> RetrySettings:

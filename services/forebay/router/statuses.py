@@ -25,7 +25,7 @@ def process_status(attachment: Attachment) -> pb.ProcessStatus:
     status = pb.ProcessStatus(
         process=attachment.process,
         threads=len(attachment.threads),
-        waiting_octets=attachment.outlet.nbytes,
+        waiting_octets=attachment.output_queue.nbytes,
         transport=attachment.transport,
     )
     status.since.FromMilliseconds(attachment.since_ms)
@@ -53,7 +53,7 @@ def link_status(neighbor: Neighbor, name: str) -> pb.LinkStatus:
         router=neighbor.router,
         domain=neighbor.domain,
         up=up,
-        waiting_octets=neighbor.outlet.nbytes,
+        waiting_octets=neighbor.output_queue.nbytes,
         problem="" if up else "the link was lost: check that the other router is running and reachable",
         name=name,
     )

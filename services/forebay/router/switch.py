@@ -25,11 +25,11 @@ from forebay.protocols.router.skal import (
     OUTCOME_UNKNOWN,
 )
 from forebay.router.alarm_board import AlarmBoard
-from forebay.router.backlog import Backlog
+from forebay.router.backlog import BroadcastBacklog
 from forebay.router.crash_log import CrashLog, CrashRecord
 from forebay.router.group_routes import GroupRoutes
 from forebay.router.held_broadcasts import HeldBroadcasts
-from forebay.router.outlet import Outlet, OverflowStore, Waiter
+from forebay.router.output_queue import OutputQueue, OverflowStore, Waiter
 from forebay.router.queue_memory import QueueMemory
 from forebay.router.registry import ThreadRecord, ThreadRegistry
 from forebay.router.settings import RouterSettings
@@ -37,7 +37,7 @@ from forebay.router.traces import Tracer
 from forebay.router.unknown_recipient_buffer import RESTART_FACTOR, UnknownRecipientBuffer
 from forebay.runtime.grpc.refusals import Refusals
 
-OutletT = TypeVar("OutletT", bound=Outlet)
+OutputQueueT = TypeVar("OutputQueueT", bound=OutputQueue)
 
 DEGRADATIONS = {"TOO_MANY_PROCESSES": "ProcessLimit", "TOO_MANY_THREADS": "ThreadLimit"}
 
@@ -49,11 +49,11 @@ class ThreadObserver(Protocol):
     """
 
     def thread_added(self, entry: ThreadRecord) -> None:
-        """Handle the registration of an endpoint (Router thread) at this router."""
+        """Handle the registration of a Router thread at this router."""
         ...
 
     def thread_removed(self, name: str) -> None:
-        """Handle the removal of an endpoint (Router thread) that was registered at this router."""
+        """Handle the removal of a Router thread that was registered at this router."""
         ...
 
     def threads_moving(self, names: Sequence[str]) -> None:
@@ -73,7 +73,7 @@ class Switch:
         self.clock = clock
         self.registry = ThreadRegistry()
         self.groups = GroupRoutes()
-        self.routes: dict[str, Outlet] = {}
+        self.routes: dict[str, OutputQueue] = {}
         """The next hop to each other domain."""
         self.alarms = AlarmBoard(clock, settings.router)
         self.crashes = CrashLog()
@@ -82,11 +82,11 @@ class Switch:
         self.queue_memory = QueueMemory()
         self.traces = Tracer()
         self.unknown_recipients = UnknownRecipientBuffer(clock, settings.grace, settings.grace_bytes)
-        self.outlets: set[Outlet] = set()
+        self.output_queues: set[OutputQueue] = set()
         """The output queues of the local processes."""
-        self.links: set[Outlet] = set()
+        self.links: set[OutputQueue] = set()
         """The output queues of all linked routers."""
-        self.peers: set[Outlet] = set()
+        self.peers: set[OutputQueue] = set()
         """The subset of `links` that leads to routers of this domain."""
         self.observers: set[ThreadObserver] = set()
         self.awaited_groups: set[str] = set()
@@ -107,7 +107,7 @@ class Switch:
 
         It is None if that has not happened.
         """
-        self.overflows: Callable[[Outlet], OverflowStore | None] = lambda _: None
+        self.overflows: Callable[[OutputQueue], OverflowStore | None] = lambda _: None
         """Creates the Redis storage that takes the excess messages of an output queue at its memory limit.
 
         It returns None if spilling is not possible.
@@ -116,7 +116,7 @@ class Switch:
         self.held_broadcasts = HeldBroadcasts(
             self.groups, self.registry, settings.router, clock, partial(self.count, DROP_GROUP_FULL)
         )
-        self._stalls: dict[Outlet, float] = {}
+        self._stalls: dict[OutputQueue, float] = {}
         """The output queues that became full and have not drained since, with the time at which each became full."""
 
     @property
@@ -132,30 +132,30 @@ class Switch:
         self._limit_queues()
 
     def _limit_queues(self) -> None:
-        outlets = self.outlets | self.links
+        output_queues = self.output_queues | self.links
         backlogs = self.held_broadcasts.queues()
-        limits = self.queue_memory.limits(outlets | backlogs, self.settings)
+        limits = self.queue_memory.limits(output_queues | backlogs, self.settings)
         for backlog in backlogs:
             backlog.limits = limits
-        for outlet in outlets:
-            if outlet.limits is not limits:
-                outlet.set_limits(limits)
+        for output_queue in output_queues:
+            if output_queue.limits is not limits:
+                output_queue.set_limits(limits)
 
-    def outlet(self, name: str) -> Outlet:
+    def output_queue(self, name: str) -> OutputQueue:
         """Create an output queue to a process or router."""
-        return self.connect(Outlet(name, self.settings.outlets))
+        return self.connect(OutputQueue(name, self.settings.output_queues))
 
-    def connect(self, outlet: OutletT) -> OutletT:
+    def connect(self, output_queue: OutputQueueT) -> OutputQueueT:
         """Connect an output queue to this switch, and return the queue.
 
         The queue then uses the switch's clock, and calls the switch to resume its paused senders when it drains.
         """
-        outlet.release, outlet.monotonic = self._low, self.clock.monotonic
-        return outlet
+        output_queue.release, output_queue.monotonic = self._low, self.clock.monotonic
+        return output_queue
 
     # Messages.
 
-    def parcels(self, parcels: Iterable[pb.Parcel], source: Outlet | None) -> None:
+    def parcels(self, parcels: Iterable[pb.Parcel], source: OutputQueue | None) -> None:
         """Forward batches of messages from a process or link."""
         for parcel in parcels:
             if parcel.ttl:
@@ -186,17 +186,17 @@ class Switch:
     def _to_own_group(self, parcel: pb.Parcel) -> bool:
         return bool(parcel.flags & MULTICAST) and split(parcel.recipient)[1] == self.settings.domain
 
-    def _route(self, parcel: pb.Parcel, source: Outlet | None) -> None:
+    def _route(self, parcel: pb.Parcel, source: OutputQueue | None) -> None:
         name, domain = split(parcel.recipient)
         if domain != self.settings.domain:
-            if outlet := self.routes.get(domain):
-                self._send(parcel, outlet)
+            if output_queue := self.routes.get(domain):
+                self._send(parcel, output_queue)
             else:
                 self._hold_or_drop(f"@{domain}", parcel)
         elif parcel.flags & MULTICAST:
             self._fan_out(parcel, name, source)
         elif entry := self.registry.entries.get(name):
-            self._send(parcel, entry.outlet)
+            self._send(parcel, entry.output_queue)
         elif self._is_for_former_member(name, parcel):
             self._drop_unroutable(parcel)
         else:
@@ -212,7 +212,7 @@ class Switch:
             return False
         if parcel.group in self.awaited_groups:
             return True  # It could be lost with this router, and the subscriber would refuse its retransmission.
-        return not self.unknown_recipients.expects(name) and bool(self.groups.outlets(parcel.group))
+        return not self.unknown_recipients.expects(name) and bool(self.groups.output_queues(parcel.group))
 
     def _hold_or_drop(self, name: str, parcel: pb.Parcel) -> None:
         if self.unknown_recipients.hold(name, parcel):
@@ -234,34 +234,34 @@ class Switch:
     def _here(self) -> str:
         return f"{self.settings.router}@{self.settings.domain}"
 
-    def _send(self, parcel: pb.Parcel, outlet: Outlet) -> bool:
+    def _send(self, parcel: pb.Parcel, output_queue: OutputQueue) -> bool:
         """Add a batch of messages to an output queue, and return whether there was room for it."""
         if parcel.timeout_ms > 0:
             parcel.queued_ms = int(self.clock.monotonic() * 1000)
         elif parcel.queued_ms:
             parcel.queued_ms = 0
-        if not (outlet.spilling or outlet.at_limit):
-            outlet.parcel(parcel)
+        if not (output_queue.spilling or output_queue.at_limit):
+            output_queue.parcel(parcel)
         elif not parcel.count:
             return False  # the sender repeats its probe
-        elif not self._spill(parcel, outlet):
+        elif not self._spill(parcel, output_queue):
             # The sender gets no receipt and retransmits, unless the parcel is sent only once.
             self.count(DROP_FULL, parcel.count, group=bool(parcel.flags & MULTICAST))
-            self._pause(parcel, outlet)
+            self._pause(parcel, output_queue)
             return False
         self.messages += parcel.count
         if self.traces:
-            self.traces.record(parcel, outlet.name)
-        if outlet.full or outlet.spilling:
-            self._pause(parcel, outlet)
+            self.traces.record(parcel, output_queue.name)
+        if output_queue.full or output_queue.spilling:
+            self._pause(parcel, output_queue)
         return True
 
-    def _spill(self, parcel: pb.Parcel, outlet: Outlet) -> bool:
-        """Put a batch of messages into the Redis overflow queue of the output queue `outlet`.
+    def _spill(self, parcel: pb.Parcel, output_queue: OutputQueue) -> bool:
+        """Put a batch of messages into the Redis overflow queue of the output queue `output_queue`.
 
         Return False if there is no overflow queue, or if it refuses the batch.
         """
-        overflow = outlet.overflow or self.overflows(outlet)
+        overflow = output_queue.overflow or self.overflows(output_queue)
         if overflow is None:
             return False
         if parcel.flags & MULTICAST and overflow.is_congested:
@@ -269,34 +269,34 @@ class Switch:
             self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
         return overflow.put(parcel)
 
-    def _pause(self, parcel: pb.Parcel, outlet: Outlet) -> None:
+    def _pause(self, parcel: pb.Parcel, output_queue: OutputQueue) -> None:
         """Tell the sender of a batch to pause if the output queue is full or is spilling to Redis.
 
         The sender of a multicast is not paused.
         """
-        if outlet.full or outlet.spilling:
-            self._stalls.setdefault(outlet, self.clock.monotonic())
+        if output_queue.full or output_queue.spilling:
+            self._stalls.setdefault(output_queue, self.clock.monotonic())
             if not parcel.flags & MULTICAST:
-                outlet.wait(parcel.sender, parcel.recipient)
+                output_queue.wait(parcel.sender, parcel.recipient)
                 self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
 
-    def _fan_out(self, parcel: pb.Parcel, group: str, source: Outlet | None) -> None:
+    def _fan_out(self, parcel: pb.Parcel, group: str, source: OutputQueue | None) -> None:
         """Forward a broadcast to every local process and peer router that has members of the group.
 
         A broadcast that came from a peer router is not forwarded to peers.
         """
-        outlets = self.groups.outlets(group)
+        output_queues = self.groups.output_queues(group)
         is_held = bool(self.held_broadcasts.detached) and self._keep_for_absent_members(parcel, group)
         is_kept = self.unknown_recipients.is_recovering and self._keep_for_returning_members(
-            parcel, group, was_forwarded=is_held or bool(outlets) or source in self.peers
+            parcel, group, was_forwarded=is_held or bool(output_queues) or source in self.peers
         )
         if source in self.peers:
-            for outlet in [outlet for outlet in outlets if outlet not in self.peers]:
-                self._broadcast(parcel, group, outlet)
-        elif outlets:
+            for output_queue in [output_queue for output_queue in output_queues if output_queue not in self.peers]:
+                self._broadcast(parcel, group, output_queue)
+        elif output_queues:
             accepted = False
-            for outlet in outlets:
-                accepted |= self._broadcast(parcel, group, outlet)
+            for output_queue in output_queues:
+                accepted |= self._broadcast(parcel, group, output_queue)
             if accepted and parcel.flags & CONFIRM:
                 self.receipts([receipt_for(parcel, pb.OUTCOME_RECEIVED)])
             elif not (accepted or is_kept or is_held) and parcel.count and parcel.flags & (NOTIFY_DROP | CONFIRM):
@@ -324,19 +324,19 @@ class Switch:
             self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
         return is_kept
 
-    def _broadcast(self, parcel: pb.Parcel, group: str, outlet: Outlet) -> bool:
+    def _broadcast(self, parcel: pb.Parcel, group: str, output_queue: OutputQueue) -> bool:
         """Queue a broadcast for the group members at one client process or linked router.
 
         Return whether any queue had room for it. A slow member gets the broadcast through a separate queue, its
         backlog, unless the batch is urgent or has no messages.
         """
-        if outlet not in self.held_broadcasts.processes or not parcel.count or parcel.flags & URGENT:
-            return self._send(parcel, outlet)
-        backlogs, shared = self.held_broadcasts.split(parcel, group, outlet)
-        accepted = shared is not None and self._send(shared, outlet)
+        if output_queue not in self.held_broadcasts.processes or not parcel.count or parcel.flags & URGENT:
+            return self._send(parcel, output_queue)
+        backlogs, shared = self.held_broadcasts.split(parcel, group, output_queue)
+        accepted = shared is not None and self._send(shared, output_queue)
         return self._add_to_backlogs(parcel, backlogs) or accepted
 
-    def _add_to_backlogs(self, parcel: pb.Parcel, backlogs: Iterable[Backlog]) -> bool:
+    def _add_to_backlogs(self, parcel: pb.Parcel, backlogs: Iterable[BroadcastBacklog]) -> bool:
         accepted = False
         for backlog in backlogs:
             if backlog.is_congested:
@@ -350,15 +350,15 @@ class Switch:
                 self.count(DROP_FULL, parcel.count, group=True)
         return accepted
 
-    def replay_broadcasts(self, group: str, outlet: Outlet) -> None:
+    def replay_broadcasts(self, group: str, output_queue: OutputQueue) -> None:
         """Send a reconnected process the broadcasts to a group that it missed during a router restart."""
         for recent in self.unknown_recipients.broadcasts(group):
-            if self._broadcast(recent.parcel, group, outlet) and not recent.was_forwarded:
+            if self._broadcast(recent.parcel, group, output_queue) and not recent.was_forwarded:
                 recent.was_forwarded = True
                 if recent.parcel.flags & CONFIRM:
                     self.receipts([receipt_for(recent.parcel, pb.OUTCOME_RECEIVED)])
 
-    def _ttl_expired(self, parcel: pb.Parcel, source: Outlet | None) -> None:
+    def _ttl_expired(self, parcel: pb.Parcel, source: OutputQueue | None) -> None:
         here = self._here()
         self.alarms.raise_(
             ALARM_DROP_TTL, here, pb.SEVERITY_WARNING, f"a message to {parcel.recipient} exceeded its ttl"
@@ -406,9 +406,9 @@ class Switch:
         A receipt for an unknown sender is buffered if that sender is expected to reconnect, and is otherwise discarded.
         """
         for receipt in receipts:
-            if receipt.ttl and (outlet := self._next_hop(receipt.sender)):
+            if receipt.ttl and (output_queue := self._next_hop(receipt.sender)):
                 receipt.ttl -= 1
-                outlet.receipt(receipt)
+                output_queue.receipt(receipt)
             elif receipt.ttl:
                 name, domain = split(receipt.sender)
                 self.unknown_recipients.hold_receipt(name if domain == self.settings.domain else f"@{domain}", receipt)
@@ -421,36 +421,36 @@ class Switch:
         members is filling up.
         """
         for signal in signals:
-            outlet = self._next_hop(signal.recipient)
+            output_queue = self._next_hop(signal.recipient)
             asks = signal.kind == pb.SIGNAL_KIND_NTF_XON
-            if outlet is None:
+            if output_queue is None:
                 name = split(signal.recipient)[0]
                 may_return = self.unknown_recipients.is_open and self.unknown_recipients.awaits(name)
-                if asks and (not may_return or self.groups.outlets(name)) and not self._pauses_broadcasts(name):
+                if asks and (not may_return or self.groups.output_queues(name)) and not self._pauses_broadcasts(name):
                     self._signal(signal.recipient, signal.sender, pb.SIGNAL_KIND_XON)
-            elif asks and (outlet.full or outlet.spilling):
-                outlet.wait(signal.sender, signal.recipient)
+            elif asks and (output_queue.full or output_queue.spilling):
+                output_queue.wait(signal.sender, signal.recipient)
             elif signal.ttl:
                 signal.ttl -= 1
-                outlet.signal(signal)
+                output_queue.signal(signal)
 
     def _pauses_broadcasts(self, group: str) -> bool:
         return self.unknown_recipients.pauses(group) or self.held_broadcasts.is_congested(group)
 
-    def _next_hop(self, address: str) -> Outlet | None:
+    def _next_hop(self, address: str) -> OutputQueue | None:
         name, domain = split(address)
         if domain != self.settings.domain:
             return self.routes.get(domain)
         entry = self.registry.entries.get(name)
-        return entry.outlet if entry else None
+        return entry.output_queue if entry else None
 
     def _signal(self, sender: str, recipient: str, kind: pb.SignalKind) -> None:
-        if outlet := self._next_hop(recipient):
-            outlet.signal(pb.Signal(sender=sender, recipient=recipient, kind=kind, ttl=CONTROL_TTL))
+        if output_queue := self._next_hop(recipient):
+            output_queue.signal(pb.Signal(sender=sender, recipient=recipient, kind=kind, ttl=CONTROL_TTL))
 
-    def _low(self, outlet: Outlet, waiters: Iterable[Waiter]) -> None:
-        if self._stalls.pop(outlet, None) is not None:
-            self.alarms.clear_if_raised(ALARM_STALLED, outlet.name)
+    def _low(self, output_queue: OutputQueue, waiters: Iterable[Waiter]) -> None:
+        if self._stalls.pop(output_queue, None) is not None:
+            self.alarms.clear_if_raised(ALARM_STALLED, output_queue.name)
         self.release(waiters)
 
     def release(self, waiters: Iterable[Waiter]) -> None:
@@ -458,7 +458,7 @@ class Switch:
         for sender, recipient in waiters:
             self._signal(recipient, sender, pb.SIGNAL_KIND_XON)
 
-    def obituary(self, obituary: pb.Obituary, source: Outlet | None) -> None:
+    def obituary(self, obituary: pb.Obituary, source: OutputQueue | None) -> None:
         """Forward the notice of a crashed process to the client processes and linked routers.
 
         A notice that this router has already seen is ignored.
@@ -469,16 +469,16 @@ class Switch:
         # The process may only have lost its connection.
         addresses = map(split, obituary.threads)
         self.unknown_recipients.expect(name for name, domain in addresses if domain == self.settings.domain)
-        for outlet in self.outlets | self.links:
-            is_too_old = obituary.late and record.crashed_at < outlet.crashes_since
-            if outlet.wants_obituaries and outlet is not source and not is_too_old:
-                outlet.obituary(obituary)
+        for output_queue in self.output_queues | self.links:
+            is_too_old = obituary.late and record.crashed_at < output_queue.crashes_since
+            if output_queue.wants_obituaries and output_queue is not source and not is_too_old:
+                output_queue.obituary(obituary)
 
-    def repeat_obituary(self, record: CrashRecord, outlet: Outlet) -> None:
+    def repeat_obituary(self, record: CrashRecord, output_queue: OutputQueue) -> None:
         """Resend the notice of a crashed process to a linked router that may have missed it."""
         obituary = record.late_notice(self.clock.monotonic())
         if self._trim(obituary):
-            outlet.obituary(obituary)
+            output_queue.obituary(obituary)
 
     def _trim(self, obituary: pb.Obituary) -> bool:
         """Remove the endpoints that are running again from a delayed crash notice.
@@ -494,10 +494,10 @@ class Switch:
     def _runs_again(self, address: str, since_ms: int) -> bool:
         entry = self.find_thread(address)
         # A peer's entry may be the crashed one, whose removal has yet to arrive.
-        return entry is not None and (entry.outlet in self.outlets or entry.since_ms > since_ms)
+        return entry is not None and (entry.output_queue in self.output_queues or entry.since_ms > since_ms)
 
     def find_thread(self, address: str) -> ThreadRecord | None:
-        """Look up a registered endpoint (Router thread) by its address, `name@domain`.
+        """Look up a registered Router thread by its address, `name@domain`.
 
         Returns None if the name is unknown, or if the address is in another domain.
         """
@@ -513,28 +513,28 @@ class Switch:
             observer.thread_added(entry)
 
     def learn_thread(self, entry: ThreadRecord) -> None:
-        """Register a local or remote named thread, and forward the messages that were waiting for it."""
+        """Register a local or remote Router thread, and forward the messages that were waiting for it."""
         self.registry.add(entry)
-        self._forward_held(entry.name, entry.outlet)
+        self._forward_held(entry.name, entry.output_queue)
 
-    def set_routes(self, routes: dict[str, Outlet]) -> None:
+    def set_routes(self, routes: dict[str, OutputQueue]) -> None:
         """Replace the routes to other domains, and forward the messages that were waiting for a route."""
         self.routes = routes
-        for domain, outlet in routes.items():
-            self._forward_held(f"@{domain}", outlet)
+        for domain, output_queue in routes.items():
+            self._forward_held(f"@{domain}", output_queue)
 
-    def _forward_held(self, name: str, outlet: Outlet) -> None:
+    def _forward_held(self, name: str, output_queue: OutputQueue) -> None:
         held = self.unknown_recipients.claim(name)
         for parcel in held.parcels:
-            self._send(parcel, outlet)
+            self._send(parcel, output_queue)
         self.receipts(held.receipts)
 
-    def remove_thread(self, name: str, outlet: Outlet) -> None:
+    def remove_thread(self, name: str, output_queue: OutputQueue) -> None:
         """Unregister a local thread, and announce that to peers unless it was already announced as moving."""
-        self.held_broadcasts.discard(outlet, name)
-        for group in self.groups.drop(name, outlet):
+        self.held_broadcasts.discard(output_queue, name)
+        for group in self.groups.drop(name, output_queue):
             self._group_changed(group, here=False)
-        if self.registry.remove(name, outlet):
+        if self.registry.remove(name, output_queue):
             # A thread that has crashed cannot clear this alarm. One that returns raises it again.
             self.alarms.clear_if_raised(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
             if name not in self._moving:
@@ -552,20 +552,20 @@ class Switch:
         for observer in self.observers:
             observer.threads_moving(names)
 
-    def forget_thread(self, name: str, outlet: Outlet) -> None:
+    def forget_thread(self, name: str, output_queue: OutputQueue) -> None:
         """Remove a remote thread from the registry if it is reached through this output queue."""
-        if self.registry.remove(name, outlet):
+        if self.registry.remove(name, output_queue):
             self.alarms.forget(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
             self.on_vacated(name)
 
-    def join(self, group: str, thread: str, outlet: Outlet) -> None:
+    def join(self, group: str, thread: str, output_queue: OutputQueue) -> None:
         """Add a local thread to a group."""
-        if self.groups.join(group, thread, outlet):
+        if self.groups.join(group, thread, output_queue):
             self._group_changed(group, here=True)
 
-    def leave(self, group: str, thread: str, outlet: Outlet) -> None:
+    def leave(self, group: str, thread: str, output_queue: OutputQueue) -> None:
         """Remove a local thread from a group."""
-        if self.groups.leave(group, thread, outlet):
+        if self.groups.leave(group, thread, output_queue):
             self._group_changed(group, here=False)
 
     def _group_changed(self, group: str, *, here: bool) -> None:
@@ -586,11 +586,11 @@ class Switch:
             self._drop_unroutable(parcel)
 
     def _check_stalls(self) -> None:
-        late = self.clock.monotonic() - self.settings.outlets.stalled
-        for outlet, since in list(self._stalls.items()):
-            if outlet not in self.outlets and outlet not in self.links:
-                del self._stalls[outlet]
-                self.alarms.clear_if_raised(ALARM_STALLED, outlet.name)
+        late = self.clock.monotonic() - self.settings.output_queues.stalled
+        for output_queue, since in list(self._stalls.items()):
+            if output_queue not in self.output_queues and output_queue not in self.links:
+                del self._stalls[output_queue]
+                self.alarms.clear_if_raised(ALARM_STALLED, output_queue.name)
             elif since < late:
-                comment = f"{outlet.name} reads too slowly: its senders are paused"
-                self.alarms.raise_(ALARM_STALLED, outlet.name, pb.SEVERITY_WARNING, comment, auto_off=True)
+                comment = f"{output_queue.name} reads too slowly: its senders are paused"
+                self.alarms.raise_(ALARM_STALLED, output_queue.name, pb.SEVERITY_WARNING, comment, auto_off=True)

@@ -132,7 +132,7 @@ class UnknownRecipientBuffer:
         self._expected.update(dict.fromkeys(names, self._clock.monotonic() + delay + periods * self._grace))
 
     def ended(self, names: Iterable[str]) -> None:
-        """Stop buffering messages for these named threads, because they are known to have ended."""
+        """Stop buffering messages for these Router threads, because they are known to have ended."""
         self.expect(names, 0)
 
     def expects(self, name: str) -> bool:

@@ -49,7 +49,7 @@ def as_text(value: FieldValue) -> str:
 
 
 class ThreadReader(Source):
-    """A shovel source that receives the messages sent to a router thread (a named mailbox).
+    """A shovel source that receives the messages sent to a Router thread.
 
     Senders keep their messages until the shovel acknowledges them. A router never delivers a message twice, so the
     messages are numbered with a simple counter, in a new deduplication sequence for each connection.
@@ -67,7 +67,7 @@ class ThreadReader(Source):
         self._taken = asyncio.Event()
 
     async def handle(self, _: Thread, received: router.Message) -> None:
-        """Buffer a message that has arrived at the shovel's Router thread (a named message endpoint).
+        """Buffer a message that has arrived at the shovel's Router thread.
 
         If a full batch is now buffered, wait until `read` takes it. Meanwhile the Router thread's queue fills up, which
         pauses the senders.
@@ -86,7 +86,7 @@ class ThreadReader(Source):
             await self._taken.wait()
 
     async def read(self) -> list[Envelope]:
-        """Wait for messages sent to the shovel's Router thread (its endpoint), and return all that have arrived."""
+        """Wait for messages sent to the shovel's Router thread, and return all that have arrived."""
         await self._arrived.wait()
         self._arrived.clear()
         batch, self._ready, self._bytes = self._ready, [], 0
@@ -112,7 +112,7 @@ class ThreadReader(Source):
 
 @asynccontextmanager
 async def open_thread(spec: RouterSource, location: Location, shovel: str) -> AsyncIterator[ThreadReader]:
-    """Connect to a router, and register the Router thread (message endpoint) at which the shovel receives messages."""
+    """Connect to a router, and register the Router thread at which the shovel receives messages."""
     async with Process.connect(location.address, shovel, tls=location.tls, settings=SETTINGS) as process:
         reader = ThreadReader(process)
         reader.thread = await process.thread(spec.thread, reader.handle, manual_ack=True)
@@ -195,7 +195,7 @@ def _is_undeliverable(error: BaseException) -> bool:
 async def open_recipient(spec: RouterDestination, location: Location, shovel: str) -> AsyncIterator[ThreadWriter]:
     """Connect to a Router, and yield a shovel destination that sends messages through it.
 
-    The shovel sends from a Router thread (a named message endpoint). The argument `shovel` is that thread's name.
+    The shovel sends from a Router thread. The argument `shovel` is that thread's name.
     """
     async with Process.connect(location.address, shovel, tls=location.tls, settings=SETTINGS) as process:
         yield ThreadWriter(process, await process.thread(shovel), spec)

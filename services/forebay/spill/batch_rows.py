@@ -1,4 +1,4 @@
-"""The format of the Redis rows in which a `Timetable` stores batches of samples (published messages).
+"""The format of the Redis rows in which a `RedisTable` stores batches of samples (published messages).
 
 A row holds either one batch, or several batches that are compressed into a block.
 
@@ -20,12 +20,12 @@ from typing import NamedTuple
 
 from forebay.spill import blocks
 from forebay.spill.errors import SpillAnswerError
-from forebay.spill.timetable import ROW_OVERHEAD
+from forebay.spill.redis_table import ROW_OVERHEAD
 
 UNORDERED = 1
-"""The fixed sort value for those rows of a Redis `Timetable` that need no order.
+"""The fixed sort value for those rows of a Redis `RedisTable` that need no order.
 
-Examples are the rows for state and for retained samples. A `Timetable` calls a row's sort value its time. Rows of
+Examples are the rows for state and for retained samples. A `RedisTable` calls a row's sort value its time. Rows of
 message batches are sorted by the sequence number of their last message instead.
 """
 REMEDY = "run the release that wrote it, or delete it"

@@ -32,12 +32,12 @@ from forebay.spill.redis.server_watch import ServerWatch
 from forebay.spill.redis.session import Channel, RedisSession
 from forebay.spill.redis.slot_router import SlotRouter, check_replies
 from forebay.spill.redis.topology import Topology, new_topology
+from forebay.spill.redis_table import RedisTable
 from forebay.spill.settings import RESTART, SpillSettings, SpoolSettings
 from forebay.spill.sharing.fair_share import FairShare
 from forebay.spill.sharing.fill_monitor import FillMonitor
 from forebay.spill.spool.context import SpoolContext
 from forebay.spill.spool.spool import Spool
-from forebay.spill.timetable import Timetable
 
 
 class Spill:
@@ -73,7 +73,7 @@ class Spill:
         self._predecessors: dict[str, Spill] = {}
         self._lease_listeners: list[Callable[[], None]] = []
         self._spools: dict[str, Spool] = {}
-        self._timetables: dict[str, Timetable] = {}
+        self._redis_tables: dict[str, RedisTable] = {}
         self._health = HealthMonitor()
         self._joined: set[RedisServer] = set()
         self._address = parse_url(settings.url)
@@ -130,7 +130,7 @@ class Spill:
 
     def refusal(self, owner: str) -> str:
         """Return why Redis currently refuses writes to one backlog, or "" if a write may be tried."""
-        owned = self._spools.get(owner) or self._timetables.get(owner)
+        owned = self._spools.get(owner) or self._redis_tables.get(owner)
         return self._health.refusal or (self._share.refusal(owned.lease_holder.keys) if owned else "")
 
     def memory_by_owner(self) -> dict[str, int]:
@@ -150,7 +150,7 @@ class Spill:
         """
         backlogs = self._packable()
         states = [backlog.packing_state for backlog in backlogs]
-        tables = [backlog for backlog in backlogs if isinstance(backlog, Timetable)]
+        tables = [backlog for backlog in backlogs if isinstance(backlog, RedisTable)]
         limited = [
             limited_usage(table.memory_limit(), table.memory, table.packable_bytes)
             for table in tables
@@ -233,14 +233,14 @@ class Spill:
             spool.settings = settings
         return spool
 
-    def timetable(self, owner: str) -> Timetable:
+    def redis_table(self, owner: str) -> RedisTable:
         """Return the Redis schedule named `owner`, creating it on first use.
 
         A schedule stores values in the order of their due times. The same name must not also be used for a Redis queue.
         """
-        if owner not in self._timetables:
-            self._timetables[owner] = Timetable(owner, self._new_lease_holder(owner), self)
-        return self._timetables[owner]
+        if owner not in self._redis_tables:
+            self._redis_tables[owner] = RedisTable(owner, self._new_lease_holder(owner), self)
+        return self._redis_tables[owner]
 
     async def peek(self, owner: str) -> list[bytes]:
         """Return all values stored in the Redis schedule named `owner`, in no particular order.
@@ -325,7 +325,7 @@ class Spill:
         """Remove a backlog's owner from the Redis set that lists the backlogs, and forget its queue or schedule."""
         await self._run(self._registry, ("SREM", self._registry, registry_member(owner)))
         self._spools.pop(owner, None)
-        self._timetables.pop(owner, None)
+        self._redis_tables.pop(owner, None)
 
     async def leave(self) -> None:
         """Remove this service from the list of services that share this Redis.
@@ -377,20 +377,20 @@ class Spill:
         except SpillError:
             return False
 
-    def _owned(self) -> list[Spool | Timetable]:
-        return [*self._spools.values(), *self._timetables.values()]
+    def _owned(self) -> list[Spool | RedisTable]:
+        return [*self._spools.values(), *self._redis_tables.values()]
 
-    def _loaded(self) -> list[Spool | Timetable]:
+    def _loaded(self) -> list[Spool | RedisTable]:
         clients = (self, *self._predecessors.values())
         return [owned for client in clients for owned in client._owned() if owned.lease_holder.unreleased]
 
-    def _packable(self) -> list[Spool | Timetable]:
+    def _packable(self) -> list[Spool | RedisTable]:
         """Return the Redis queues and schedules that a compaction job may compress.
 
         Only those whose lease this service holds are included. Of the data that it took over from an earlier resource
         of the same name, the schedules are included, but the queues are not.
         """
-        adopted = [table for client in self._predecessors.values() for table in client._timetables.values()]
+        adopted = [table for client in self._predecessors.values() for table in client._redis_tables.values()]
         return [owned for owned in (*self._owned(), *adopted) if not owned.lease_holder.expired]
 
     def _measure(self) -> dict[OwnerKeys, int]:
@@ -411,7 +411,7 @@ class Spill:
         return reply
 
 
-async def _verify(owned: Spool | Timetable) -> None:
+async def _verify(owned: Spool | RedisTable) -> None:
     try:
         await owned.verify()
     except SpillAnswerError, SpillCheckError:

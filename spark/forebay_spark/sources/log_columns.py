@@ -8,14 +8,14 @@ import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
 from numpy.typing import NDArray
 
-from forebay.feed_log.frames import BODY_OFFSET, Gap, valid_runs
-from forebay.feed_log.log_segment import SLOT_MASK
+from forebay.feed_log_format.frames import BODY_OFFSET, Gap, valid_runs
+from forebay.feed_log_format.log_segment import SLOT_MASK
 
 Numbers = NDArray[np.int64]
 _BODY = np.dtype(
     [("seq", ">u8"), ("arrival", ">u8"), ("size", ">u4"), ("message_id", "u1"), ("group", "u1"), ("peers", "u1")]
 )
-"""The fixed part of a record (see `forebay.feed_log.log_segment`). The last three fields are lengths."""
+"""The fixed part of a record (see `forebay.feed_log_format.log_segment`). The last three fields are lengths."""
 
 
 class LogColumns(NamedTuple):

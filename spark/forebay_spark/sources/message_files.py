@@ -15,7 +15,7 @@ from dataclasses import dataclass
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.feed_log.record_copies import ID_PREFIX
+from forebay.feed_log_format.record_copies import ID_PREFIX
 from forebay.msgstore.record import FILE_HEAD_SIZE, HEAD_SIZE, Codec, FileHead, decode_file_head, new_marker
 from forebay.msgstore.scan import Damage, Scanner, guess_marker
 from forebay_spark.sources.data_directory import DataDirectory

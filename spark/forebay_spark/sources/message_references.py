@@ -13,10 +13,10 @@ from typing import NamedTuple
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
 
-from forebay.feed_log import log_segment, record_copies, releases
-from forebay.feed_log.frames import Gap, content_start, scan, torn_tail
-from forebay.feed_log.message_key import message_key
-from forebay.feed_log.segment_bits import SegmentBits
+from forebay.feed_log_format import log_segment, record_copies, releases
+from forebay.feed_log_format.frames import Gap, content_start, scan, torn_tail
+from forebay.feed_log_format.message_key import message_key
+from forebay.feed_log_format.segment_bits import SegmentBits
 from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.sources.log_columns import LogColumns, parse_columns
 from forebay_spark.sources.message_columns import MessageColumns, to_binary_array

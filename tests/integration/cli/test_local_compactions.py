@@ -10,8 +10,8 @@ from forebay.api import read_files
 from forebay.cli.hosting.run import prepare_compaction
 from forebay.client import OutfeedClient
 from forebay.hosting import spark_program, spill_compactions
-from forebay.hosting.defaults import unchosen_defaults
 from forebay.hosting.host_options import HostOptions
+from forebay.hosting.risky_settings import unchosen_defaults
 from forebay.hosting.selection import cluster_only, outfeed_with_peers
 from forebay.hosting.service_group import ServiceGroupConfig
 from forebay.hosting.spill_compactions import LocalCompactions

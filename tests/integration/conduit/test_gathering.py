@@ -7,7 +7,7 @@ from math import inf
 import pytest
 
 from forebay.client.conduit import ConduitNodeSettings, ConduitSettings, Congestion, Node, WindowFullError, gatherer
-from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
+from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.transport import socket_engine, tcp
 from support.common.eventually import eventually
 from support.conduit.simulated_network import numbered

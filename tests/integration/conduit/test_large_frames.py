@@ -8,7 +8,7 @@ import pytest
 
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduit import node as node_module
-from forebay.protocols.conduit.conduits.settings import SAFE_DATAGRAM_BYTES
+from forebay.protocols.conduit.reliability.settings import SAFE_DATAGRAM_BYTES
 from forebay.protocols.conduit.session import silence
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.transport.tcp import TcpStreams

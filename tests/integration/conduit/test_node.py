@@ -13,8 +13,8 @@ from forebay.client.conduit import (
     NodeClosedError,
     SpillFullError,
 )
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.errors import WindowFullError
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.session.events import PeerChange
 from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from forebay.outfeed.token import Token
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.spill import TlsFiles
 from forebay.spill.compaction import Compactor
 from forebay.spill.keys import USERS_KEY
@@ -68,7 +68,7 @@ def token_filter(articles):
     """Return a predicate that matches the tokens of these articles."""
     names = set(ids(articles))
 
-    def is_named(token: Token) -> bool:
+    def is_named(token: ArticleRef) -> bool:
         return token.message_id in names
 
     return is_named

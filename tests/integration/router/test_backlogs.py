@@ -10,7 +10,7 @@ from forebay.common.backoff import BackoffSettings
 from forebay.protocols.router.skal import DROP_DISCONNECTED, DROP_GROUP_FULL, OUTCOME_UNKNOWN
 from forebay.router import held_broadcasts
 from forebay.router.links.settings import LinksSettings
-from forebay.router.settings import OutletLimits
+from forebay.router.settings import OutputQueueLimits
 from forebay.spill import Spill, SpillSettings
 from support.common.eventually import eventually
 from support.peers.valkey import run_valkey
@@ -19,7 +19,7 @@ from support.router.threads import Inbox
 
 pytestmark = pytest.mark.slow
 
-SETTINGS = replace(NO_GRACE, outlets=OutletLimits(high=50_000, low=25_000))
+SETTINGS = replace(NO_GRACE, output_queues=OutputQueueLimits(high=50_000, low=25_000))
 PROCESS = ProcessSettings(shutdown_timeout=0.1, backoff=BackoffSettings(0.05, 0.2))
 BACKLOG = 50
 
@@ -131,7 +131,7 @@ async def test_backlog_follows_its_thread_to_another_replica(domain, router):
     other = await domain.start_router("bb", (router.address,))
     await domain.fall_behind(router, other)
     domain.process._stream.cut()
-    await eventually(lambda: router.switch.peers.intersection(router.switch.groups.outlets("viewers")))
+    await eventually(lambda: router.switch.peers.intersection(router.switch.groups.output_queues("viewers")))
     await domain.assert_all_arrive(other)
 
 

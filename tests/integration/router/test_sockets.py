@@ -192,9 +192,9 @@ async def test_a_process_that_reads_nothing_is_detached_when_it_is_declared_dead
     call.transport.pause_reading()
     [attachment] = router.node.processes
     for _ in range(4):
-        attachment.outlet.parcel(pb.Parcel(messages=bytes(1 << 20)))
-    await eventually(lambda: attachment.outlet.nbytes < 4 << 20)
-    assert attachment.outlet.nbytes
+        attachment.output_queue.parcel(pb.Parcel(messages=bytes(1 << 20)))
+    await eventually(lambda: attachment.output_queue.nbytes < 4 << 20)
+    assert attachment.output_queue.nbytes
     attachment.lost("no heartbeat")
     await eventually(lambda: not transports(router))
     call.cancel()

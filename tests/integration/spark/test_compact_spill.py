@@ -14,7 +14,7 @@ from redis import Redis
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.persistence.digest import NO_DIGEST
 from forebay.announcer.persistence.job_codec import ClockReading, encode
-from forebay.outfeed.token import decode
+from forebay.outfeed.article_ref import decode
 from forebay.spill import DeadLetter
 from forebay.spill.keys import Kind, OwnerKeys, registry_key
 from forebay_spark.__main__ import build_parser

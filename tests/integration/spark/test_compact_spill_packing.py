@@ -8,7 +8,7 @@ from pyspark.errors import PySparkException
 from pyspark.sql.datasource import CaseInsensitiveDict
 from pyspark.sql.types import StructType
 
-from forebay.outfeed.token import HEADER_BYTES
+from forebay.outfeed.article_ref import HEADER_BYTES
 from forebay.spill import EntryLayout, Kind
 from forebay_spark.errors import BusyError
 from forebay_spark.sources.spill import SpillSource

@@ -89,9 +89,9 @@ async def test_spool_write_is_not_durable_while_syncs_fail(valkey, replies, dura
         await durable
 
 
-async def test_timetable_change_with_durability_always_fails_if_the_sync_times_out(valkey, replies):
+async def test_redis_table_change_with_durability_always_fails_if_the_sync_times_out(valkey, replies):
     async with connect(valkey.url, durability="always") as spill:
-        table = spill.timetable("jobs")
+        table = spill.redis_table("jobs")
         await table.load()
         replies.sync = TIMED_OUT
         with pytest.raises(SpillUnavailableError, match="did not sync"):

@@ -8,7 +8,7 @@ import pytest
 from forebay.spill import DeadLetter, Kind, SpillFullError
 from forebay.spill.compaction import Compactor, staging
 from forebay.spill.redis import connection
-from forebay.spill.timetable import Row
+from forebay.spill.redis_table import Row
 from integration.spill.conftest import connect, drain
 from support.common.eventually import eventually
 from support.peers.valkey import run_cluster, run_valkey
@@ -66,7 +66,7 @@ async def test_documented_acls_work_with_every_kind_of_url(any_server, kind):
             await spool.verify()
             assert (spool.held, spool.state.total.entries, spill.losses.events) == (True, 0, 0)
             await spool.purge()
-            table = spill.timetable("jobs")
+            table = spill.redis_table("jobs")
             await table.load()
             await table.change([Row(b"key", 1, b"value")], [])
             assert await spill.peek("jobs") == [b"value"]

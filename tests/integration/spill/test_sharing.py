@@ -162,9 +162,9 @@ async def test_end_of_a_refusal_is_announced_although_a_smaller_write_has_succee
     assert events[-2:] == [Change.FULL, Change.AVAILABLE]
 
 
-async def test_large_timetable_is_refused_but_its_rows_are_deleted(stack, url):
+async def test_large_redis_table_is_refused_but_its_rows_are_deleted(stack, url):
     node, _ = await start(stack, url, "conduit", "router")
-    table = node.timetable("archive")
+    table = node.redis_table("archive")
     table.value_bytes = lambda rows: rows * 100_000
     await table.load()
 
@@ -216,7 +216,7 @@ async def test_estimates_are_close_to_what_redis_measures(any_server, stack, siz
     (spill,) = await start(stack, valkey.url, "router")
     values = [urandom(size) for _ in range(500_000 // size)]
     await (await loaded(spill, "stream")).append(Kind.BACKLOG, values)
-    table = spill.timetable("table")
+    table = spill.redis_table("table")
     table.value_bytes = lambda rows: rows * size
     await table.load()
     await table.change([Row(b"%024d" % number, number, value) for number, value in enumerate(values)], [])

@@ -20,7 +20,7 @@ from forebay.spill import (
     TlsFiles,
 )
 from forebay.spill.keys import OwnerKeys, hash_slot, registry_key
-from forebay.spill.timetable import Row
+from forebay.spill.redis_table import Row
 from integration.spill.conftest import connect, contents, drain, loaded, try_load
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
@@ -264,9 +264,9 @@ async def test_spool_works_with_a_minimal_acl_restricted_to_forebay_keys() -> No
             await spool.purge()
 
 
-async def test_the_documented_acl_allows_all_calls_of_a_timetable() -> None:
+async def test_the_documented_acl_allows_all_calls_of_a_redis_table() -> None:
     async with run_valkey() as valkey, connect(await documented_user(valkey, "service")) as spill:
-        table = spill.timetable("retained")
+        table = spill.redis_table("retained")
         await table.load()
         await table.change([Row(b"key", 1, b"value")], [])
         assert await table.values(await table.keys(0, None, 1)) == await spill.peek("retained") == [b"value"]

@@ -3,7 +3,7 @@
 from forebay.api import Manifests
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1 import API_VERSION
-from forebay.hosting.defaults import cluster_risks
+from forebay.hosting.risky_settings import cluster_risks
 
 MAIN = {"name": "main"}
 BUCKET = {"location": "s3://backups/main", "objectStorage": {"secretRef": MAIN}}

@@ -12,14 +12,14 @@ from forebay.runtime.host import cancel_and_wait
 from forebay.spill import SpillFullError, SpillUnavailableError
 from forebay.spill.errors import SpillDiskError
 from forebay.spill.pump import RETRY_DELAY
-from support.spill.memory_timetable import MemoryTimetable
+from support.spill.memory_redis_table import MemoryRedisTable
 
 SIZE = 1000
 STEP = RETRY_DELAY / 1000
 """Time for a write, but not for a retry."""
 
 
-class FakeFullTimetable(MemoryTimetable):
+class FakeFullRedisTable(MemoryRedisTable):
     """Refuses more than `room` batches, except in an exchange. After an exchange has met `fault`, it has room."""
 
     def __init__(self, room):
@@ -66,7 +66,7 @@ class Archive:
 
     def __init__(self, table, state):
         self.table = table
-        self.spill = Mock(timetable=lambda _: table, available=True, failing_over=False, problem="")
+        self.spill = Mock(redis_table=lambda _: table, available=True, failing_over=False, problem="")
         self.core = Mock()
         self.losses = Mock()
         self.published = 0

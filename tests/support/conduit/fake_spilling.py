@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
+from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 from forebay.spill import Spool
 from forebay.spill.errors import SpillFullError, SpillUnavailableError
 

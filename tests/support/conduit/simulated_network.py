@@ -8,15 +8,15 @@ from itertools import count
 from random import Random
 from typing import Any
 
-from forebay.protocols.conduit.conduits.discards import Discard
-from forebay.protocols.conduit.conduits.publisher import Congestion, PublisherSettings
-from forebay.protocols.conduit.conduits.reassembly import SampleLoss
-from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
 from forebay.protocols.conduit.declarations.events import DeclarationEvent
 from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.node import Node
+from forebay.protocols.conduit.reliability.discards import Discard
+from forebay.protocols.conduit.reliability.publisher import Congestion, PublisherSettings
+from forebay.protocols.conduit.reliability.reassembly import SampleLoss
+from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.session.events import PeerEvent
 from forebay.protocols.conduit.session.problems import PeerProblem
 from forebay.protocols.conduit.session.settings import SessionSettings

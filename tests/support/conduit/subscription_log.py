@@ -18,7 +18,7 @@ class Stored:
     def __init__(self, url, job_url):
         settings = SpillSettings(url, connect_timeout=30, answer_timeout=30, lease_ttl=600)
         self.spill = Spill(settings, "conduitnode", "uid")
-        self.table = self.spill.timetable(OWNER)
+        self.table = self.spill.redis_table(OWNER)
         self.keys = self.table.lease_holder.keys
         self.log = SubscriptionLog(self.table, SubscriptionState())
         self._task = compaction_task(job_url, "conduitnode", "uid")

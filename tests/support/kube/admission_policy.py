@@ -7,7 +7,7 @@ from forebay.api import Manifests
 from forebay.api.conditions import LAST_APPLIED, with_server_side_record
 from forebay.api.manifests import read_object
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS
-from forebay.hosting.defaults import cluster_risks
+from forebay.hosting.risky_settings import cluster_risks
 from support.common.eventually import eventually
 from support.common.risky_manifests import CASES, mqtt_store
 from support.kube.helm_chart import render

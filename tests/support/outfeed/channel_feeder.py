@@ -3,7 +3,7 @@
 import asyncio
 from types import SimpleNamespace
 
-from forebay.cli.channel.lines import ArticleRef
+from forebay.cli.channel.lines import InnArticleRef
 from forebay.common.errors import ServiceError
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from support.common.fake_clock import settle
@@ -15,7 +15,7 @@ class FakeSpool:
     """A spool that has an article for every path that does not contain `gone`."""
 
     async def read(self, articles):
-        assert all(isinstance(article, ArticleRef) for article in articles)
+        assert all(isinstance(article, InnArticleRef) for article in articles)
         return [None if "gone" in article.location else article.location.encode() for article in articles]
 
 

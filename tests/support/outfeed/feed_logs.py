@@ -3,11 +3,11 @@
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 
-from forebay.feed_log.log_segment import LogRecord
+from forebay.feed_log_format.log_segment import LogRecord
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import MessageStoreError
+from forebay.outfeed.article_ref import ArticleRef, message_key
 from forebay.outfeed.log.feed_log import FeedLog, FeedLogSettings
-from forebay.outfeed.token import Token, message_key
 
 SETTINGS = FeedLogSettings(limit=1 << 30, reserve=0)
 
@@ -28,11 +28,11 @@ def records(first: int, count: int, peers: int = 1) -> list[LogRecord]:
     return [record(number, peers) for number in range(first, first + count)]
 
 
-def token(number: int, seq: int) -> Token:
-    return Token(message_id(number), key(number), seq, 1_700_000_000_000 + number, 1000 + number, 0)
+def token(number: int, seq: int) -> ArticleRef:
+    return ArticleRef(message_id(number), key(number), seq, 1_700_000_000_000 + number, 1000 + number, 0)
 
 
-def tokens(first_seq: int, count: int, number: int | None = None) -> list[Token]:
+def tokens(first_seq: int, count: int, number: int | None = None) -> list[ArticleRef]:
     """Tokens for consecutive records; by default record and seq have the same number."""
     start = first_seq if number is None else number
     return [token(start + n, first_seq + n) for n in range(count)]
@@ -58,9 +58,9 @@ async def close_log(log: FeedLog) -> None:
         await log.close()
 
 
-def replayed(log: FeedLog, peer: int = 0, start: int = 0, limit: int = 1000) -> list[Token]:
+def replayed(log: FeedLog, peer: int = 0, start: int = 0, limit: int = 1000) -> list[ArticleRef]:
     """Read all of a peer's tokens from the log."""
-    found: list[Token] = []
+    found: list[ArticleRef] = []
     while start < log.head:
         some, start = log.read(start, limit, peer)
         found += some

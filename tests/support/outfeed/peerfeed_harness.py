@@ -6,16 +6,16 @@ The test acts as the masterfeed and the connection pool: it offers, takes, settl
 import asyncio
 from types import SimpleNamespace
 
+from forebay.outfeed.article_ref import decode
 from forebay.outfeed.log.feed_log import FeedLog
 from forebay.outfeed.masterfeed import FanOutPosition
-from forebay.outfeed.peering.backlog import Backlog, DeferralBackoff
+from forebay.outfeed.peering.backlog import DeferralBackoff, PeerBacklog
 from forebay.outfeed.peering.flow import FlowSettings, PeerContext
 from forebay.outfeed.peering.peer_queue import PeerQueue
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.poison import DeadLetterPolicy, DisconnectTracker, PoisonDetector
 from forebay.outfeed.peering.spool_supervisor import SpoolSupervisor
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.token import decode
 from forebay.spill import Entry, Kind, SpillFullError, Spool, SpoolSettings
 from forebay.spill.spool.dead_letters import decode as decode_letter
 from support.common.fake_clock import FakeClock, settle
@@ -97,7 +97,7 @@ class PeerfeedHarness:
         self.feed = Peerfeed(self.name, self.uid, self.number, PeerQueue(self.size, 0.5), poison, shared, self.flow)
         self.pool = self.feed.pool = FakeConnectionPool()
         self.spool = spool or MemorySpool(self.uid, self.redis, SMALL)
-        self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, self.deferral, self.now)
+        self.backlog = self.feed.backlog = PeerBacklog(self.feed, self.spool, self.deferral, self.now)
         self.supervisor = SpoolSupervisor(self.feed, self.backlog, self.log)
         self.options = SimpleNamespace(name=self.name, uid=self.uid)
         self.in_flight = {}

@@ -3,14 +3,14 @@
 import asyncio
 from collections import Counter
 
-from forebay.outfeed.token import Token, message_key
+from forebay.outfeed.article_ref import ArticleRef, message_key
 from support.outfeed.articles import stuff
 
 
 def tokens(count, *, size=100, first=0):
     """`count` tokens <0@t>, <1@t>, ..."""
     ids = [b"<%d@t>" % number for number in range(first, first + count)]
-    return [Token(name, message_key(name), number, 0, size, 0) for number, name in enumerate(ids)]
+    return [ArticleRef(name, message_key(name), number, 0, size, 0) for number, name in enumerate(ids)]
 
 
 def article(message_id, size=0):

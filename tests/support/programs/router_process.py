@@ -16,7 +16,7 @@ import uvloop
 
 from forebay.common.backoff import BackoffSettings
 from forebay.router.links.settings import LinksSettings
-from forebay.router.settings import OutletLimits, RouterSettings
+from forebay.router.settings import OutputQueueLimits, RouterSettings
 from forebay.runtime import configure_logs
 from forebay.spill import Spill, SpillSettings
 from support.common.environment import TESTS
@@ -24,7 +24,7 @@ from support.router.routers import Router
 
 GRACE_SECONDS = 2.0
 """Seconds for which messages wait for threads that may be about to attach."""
-SMALL = OutletLimits(high=100_000, low=50_000, limit=200_000, response=50_000)
+SMALL = OutputQueueLimits(high=100_000, low=50_000, limit=200_000, response=50_000)
 
 
 class RouterProcess:
@@ -74,7 +74,7 @@ async def main() -> None:
     links = LinksSettings(peers=options.peers, backoff=BackoffSettings(0.05, 0.3))
     settings = RouterSettings(router=options.name, domain=options.domain, grace=GRACE_SECONDS)
     if options.spill:
-        settings = replace(settings, grace=60.0, heartbeat=60.0, outlets=SMALL)
+        settings = replace(settings, grace=60.0, heartbeat=60.0, output_queues=SMALL)
     router = Router(settings, links, options.port)
     await router.start()
     if options.spill:

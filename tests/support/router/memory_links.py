@@ -6,7 +6,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.links.neighbors import NeighborTable
 from forebay.router.links.settings import LinksSettings
 from forebay.router.links.window import RetrySettings
-from forebay.router.settings import OutletLimits, RouterSettings
+from forebay.router.settings import OutputQueueLimits, RouterSettings
 from forebay.router.switch import Switch
 
 INCARNATIONS = count(1)
@@ -19,13 +19,13 @@ class Router:
     def __init__(self, name, domain, clock):
         self.clock = clock
         self.evicted = []
-        limits = OutletLimits(high=1000, low=500, response=20)
-        self.switch = Switch(RouterSettings(router=name, domain=domain, grace=0.0, outlets=limits), clock)
+        limits = OutputQueueLimits(high=1000, low=500, response=20)
+        self.switch = Switch(RouterSettings(router=name, domain=domain, grace=0.0, output_queues=limits), clock)
         settings = LinksSettings(retry=RetrySettings(attempts=3, interval=1.0))
         self.neighbors = NeighborTable(self.switch, settings, self, next(INCARNATIONS))
 
     def evict(self, entry, problem):
-        self.switch.remove_thread(entry.name, entry.outlet)
+        self.switch.remove_thread(entry.name, entry.output_queue)
         self.evicted.append((entry.name, bool(problem)))
 
     def has_returned(self, alarm, clock_lead_ms):

@@ -143,19 +143,21 @@ class FakeThread:
         """Notice, or else outcome, by sequence number."""
         self.signals = []
         self._numbers = count(1)
-        self._outlet = switch.outlet(name)
-        self._outlet.wake = lambda: asyncio.get_running_loop().call_soon(self._read)
-        switch.outlets.add(self._outlet)
-        switch.add_thread(ThreadRecord(name, 1, self._outlet, name, switch.settings.router, 0))
+        self._output_queue = switch.output_queue(name)
+        self._output_queue.wake = lambda: asyncio.get_running_loop().call_soon(self._read)
+        switch.output_queues.add(self._output_queue)
+        switch.add_thread(ThreadRecord(name, 1, self._output_queue, name, switch.settings.router, 0))
 
     def send(self, recipient, size, parcels=1, numbers=None):
         message = pb.Messages(messages=[pb.Message(name="m", body=bytes(size))]).SerializeToString()
         fields = {"sender": self.address, "recipient": recipient.address, "count": 1, "ttl": 4, "messages": message}
         numbers = numbers or [next(self._numbers) for _ in range(parcels)]
-        self._switch.parcels([pb.Parcel(first=number, incarnation=1, **fields) for number in numbers], self._outlet)
+        self._switch.parcels(
+            [pb.Parcel(first=number, incarnation=1, **fields) for number in numbers], self._output_queue
+        )
 
     def _read(self):
-        while batch := self._outlet.take():
+        while batch := self._output_queue.take():
             for parcel in batch.parcels:
                 self.received.append(parcel.first)
                 self.received_bytes[parcel.sender] += len(parcel.messages)

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
-from forebay.outfeed.token import Token, decode
+from forebay.outfeed.article_ref import ArticleRef, decode
 from forebay.spill import Entry, Kind
 from forebay.spill.compaction import Compactor
 from forebay.spill.compaction.plan import Commit, Output, Plan
@@ -30,7 +30,7 @@ def without_duplicates(entries: list[Entry]) -> Selection:
     return Selection(sorted(kept.values(), key=lambda entry: entry.data), duplicates)
 
 
-def article_selector(expired: Callable[[Token], bool] = lambda token: False) -> Selector:
+def article_selector(expired: Callable[[ArticleRef], bool] = lambda token: False) -> Selector:
     """Select outfeed entries as the job does: one per message-id, in arrival order, except expired ones."""
 
     def choose(entries: list[Entry]) -> Selection:
@@ -39,7 +39,7 @@ def article_selector(expired: Callable[[Token], bool] = lambda token: False) -> 
         )
         old = [(token, entry) for token, entry in found if expired(token)]
         live = [(token, entry) for token, entry in found if not expired(token)]
-        kept: dict[bytes, tuple[Token, Entry]] = {}
+        kept: dict[bytes, tuple[ArticleRef, Entry]] = {}
         for token, entry in live:
             first, first_entry = kept.setdefault(token.message_id, (token, entry))
             merged = first._replace(tries=max(first.tries, token.tries))
@@ -50,7 +50,7 @@ def article_selector(expired: Callable[[Token], bool] = lambda token: False) -> 
     return choose
 
 
-def _unreferenced(found: list[tuple[Token, Entry]], held: set[int]) -> list[Entry]:
+def _unreferenced(found: list[tuple[ArticleRef, Entry]], held: set[int]) -> list[Entry]:
     """Return the first entry of each article that is not yet referenced; `held` has the referenced ones."""
     unreferenced = []
     for token, entry in found:

@@ -5,7 +5,7 @@ from itertools import islice
 
 from redis import Redis
 
-from forebay.outfeed.token import Token, message_key
+from forebay.outfeed.article_ref import ArticleRef, message_key
 from forebay.spill.keys import Kind, OwnerKeys, registry_key, registry_member
 
 SERVICE, UID = "outfeed", "uid"
@@ -19,7 +19,7 @@ Contents = Mapping[Kind, Sequence[Segment]]
 def token(name: object, *, seq: int, arrival: int, tries: int = 0) -> bytes:
     """Encode the spill entry of an article."""
     message_id = f"<{name}@news.example>".encode()
-    return Token(message_id, message_key(message_id), seq, arrival, 3000, tries).encode()
+    return ArticleRef(message_id, message_key(message_id), seq, arrival, 3000, tries).encode()
 
 
 def fill(client: Redis, owner: str, contents: Contents, service: str = SERVICE) -> None:

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from forebay.outfeed.token import Token, decode
+from forebay.outfeed.article_ref import ArticleRef, decode
 
 HEADER_BYTES = 22
 """Bytes before the message-id; an entry no longer than this is not a token."""
@@ -25,7 +25,7 @@ class Expected:
 class Row:
     appended: int
     data: bytes
-    token: Token | None
+    token: ArticleRef | None
 
     @property
     def order(self) -> tuple[int, int]:

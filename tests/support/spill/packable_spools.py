@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from forebay.outfeed.token import HEADER_BYTES, decode
+from forebay.outfeed.article_ref import HEADER_BYTES, decode
 from forebay.spill import EntryLayout, LeaseLostError, Spill, SpillSettings
 from support.spill.contents import token
 from support.spill.packing import compaction_task, run_compaction

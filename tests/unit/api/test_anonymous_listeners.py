@@ -5,7 +5,7 @@ import pytest
 from forebay.api import Manifests
 from forebay.api.anonymous_listeners import anonymous_listeners
 from forebay.api.v1alpha1 import API_VERSION, Store
-from forebay.hosting.defaults import cluster_risks
+from forebay.hosting.risky_settings import cluster_risks
 
 BOTH = ("mqtt", "mqtts")
 

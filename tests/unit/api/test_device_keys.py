@@ -11,7 +11,7 @@ from forebay.api.manifests import read_object
 from forebay.api.narrowing.services import narrowed_service
 from forebay.api.v1alpha1 import API_VERSION
 from forebay.api.v1alpha1.conduitnode import DevicePattern
-from forebay.hosting.defaults import cluster_risks
+from forebay.hosting.risky_settings import cluster_risks
 from forebay.protocols.conduit.uri.syntax import uri_error
 
 SHARED, FIRST, SECOND, THIRD = (letter * 16 for letter in "sabc")

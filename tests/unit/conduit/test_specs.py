@@ -13,7 +13,7 @@ from forebay.conduit.specs import (
     restart_only_fields,
     transport_settings,
 )
-from forebay.protocols.conduit.conduits.publisher import Congestion
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from forebay.protocols.conduit.transport.endpoints import Endpoint
 from forebay.protocols.conduit.wire.extras import Extra
 

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.api import Manifests
 from forebay.api.manifests import read_object
-from forebay.hosting.defaults import cluster_risks
+from forebay.hosting.risky_settings import cluster_risks
 from support.common.risky_manifests import manifest
 
 

@@ -10,12 +10,12 @@ from unittest.mock import Mock, patch
 import pytest
 
 from forebay.common.errors import SettingsError
-from forebay.feed_log.log_segment import LogRecord
+from forebay.feed_log_format.log_segment import LogRecord
 from forebay.msgstore import DiskFullError, Put, StoreFailedError
 from forebay.msgstore.disk import RealFile
+from forebay.outfeed.article_ref import ArticleRef, message_key
 from forebay.outfeed.article_storage import ArticleStorage
 from forebay.outfeed.incoming.id_table import HEADER_BYTES, IdTable
-from forebay.outfeed.token import Token, message_key
 from support.common.fake_clock import FakeClock
 from support.outfeed.article_storage import LOG_LIMIT, message_id, open_article_storage, wire
 
@@ -37,7 +37,8 @@ async def store_articles(storage):
     first = await storage.feedlog.append(records)
     storage.history.add_batch(KEYS, NOW)
     return [
-        Token(message_id(name), message_key(message_id(name)), first + n, NOW, 1, 0) for n, name in enumerate(NAMES)
+        ArticleRef(message_id(name), message_key(message_id(name)), first + n, NOW, 1, 0)
+        for n, name in enumerate(NAMES)
     ]
 
 

@@ -13,6 +13,7 @@ from structlog.testing import capture_logs
 
 from forebay.msgstore import DiskFullError, StoreFailedError
 from forebay.msgstore.disk import RealFile
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.disk_space import RESERVE
 from forebay.outfeed.errors import HistoryFullError, IntakeFullError, LogFullError
 from forebay.outfeed.incoming.intake import CheckResult, Verdict
@@ -21,7 +22,6 @@ from forebay.outfeed.incoming.nntp_server import MessageIdClaims, NntpServer
 from forebay.outfeed.incoming.routing import Routing
 from forebay.outfeed.incoming.rules import PeerRules
 from forebay.outfeed.masterfeed import YIELD_ARTICLES, Masterfeed
-from forebay.outfeed.token import message_key
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock, settle
 from support.outfeed.article_storage import content, message_id, open_article_storage, wire

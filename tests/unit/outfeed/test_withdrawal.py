@@ -7,8 +7,8 @@ import pytest
 from forebay.common.errors import InvalidArgumentError, ResourceExhaustedError
 from forebay.msgstore import DiskFullError
 from forebay.outfeed import withdrawal
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.log import article_index
-from forebay.outfeed.token import message_key
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from support.outfeed.article_storage import content, message_id
 from support.outfeed.component_harness import open_component_harness

@@ -2,25 +2,25 @@
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.registry import ThreadRecord
-from forebay.router.settings import OutletLimits, RouterSettings
+from forebay.router.settings import OutputQueueLimits, RouterSettings
 from forebay.router.switch import Switch
 from support.common.fake_clock import FakeClock
 
-LIMITS = OutletLimits(high=100, low=50, response=60)
+LIMITS = OutputQueueLimits(high=100, low=50, response=60)
 
 
 def make_switch(**settings):
-    values = {"domain": "x", "router": "r", "grace": 0.0, "outlets": LIMITS} | settings
+    values = {"domain": "x", "router": "r", "grace": 0.0, "output_queues": LIMITS} | settings
     return Switch(RouterSettings(**values), FakeClock())
 
 
 def attach(switch, *names, process="p"):
-    """Attach an outlet and register the named threads on it."""
-    outlet = switch.outlet(process)
-    switch.outlets.add(outlet)
+    """Attach an output queue and register the named threads on it."""
+    output_queue = switch.output_queue(process)
+    switch.output_queues.add(output_queue)
     for name in names:
-        switch.add_thread(ThreadRecord(name, 1, outlet, process, switch.settings.router, 0))
-    return outlet
+        switch.add_thread(ThreadRecord(name, 1, output_queue, process, switch.settings.router, 0))
+    return output_queue
 
 
 def parcel(recipient="b@x", sender="a@x", first=1, count=1, ttl=4, flags=4, messages=b"x" * 10):

@@ -6,7 +6,7 @@ import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.attach_stream import AttachStream
-from forebay.router.outlet import MAX_RECEIPTS, MAX_UNREAD_RECEIPTS
+from forebay.router.output_queue import MAX_RECEIPTS, MAX_UNREAD_RECEIPTS
 from forebay.router.processes import ProcessTable
 from support.common.fake_clock import settle
 from unit.router.switches import make_switch, parcel

@@ -104,7 +104,11 @@ def test_router_spec_maps_to_router_settings():
     ).resource.spec
     settings = router_settings(spec, "pod-1")
     assert (settings.router, settings.domain, settings.heartbeat, settings.missed) == ("pod-1", "east", 2.0, 5)
-    assert (settings.outlets.high, settings.outlets.low, settings.outlets.limit) == (2**20, 1024, 2**21)
+    assert (settings.output_queues.high, settings.output_queues.low, settings.output_queues.limit) == (
+        2**20,
+        1024,
+        2**21,
+    )
     assert (settings.max_processes, settings.max_threads) == (7, 8)
     assert settings.may_use(["p"], "alice")
     assert not settings.may_use(["p"], "bob")

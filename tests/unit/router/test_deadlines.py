@@ -14,8 +14,8 @@ def test_requests_with_different_deadlines_get_different_parcels():
 
 def test_router_subtracts_queueing_time_from_request_timeouts():
     switch = make_switch()
-    outlet, parcels = attach(switch, "b"), [parcel() for _ in range(3)]
+    output_queue, parcels = attach(switch, "b"), [parcel() for _ in range(3)]
     parcels[0].timeout_ms, parcels[1].timeout_ms = 5000, 2000
     switch.parcels(parcels, None)
-    outlet.monotonic = lambda: switch.clock.monotonic() + 2
-    assert [(each.timeout_ms, each.queued_ms) for each in outlet.take().parcels] == [(3000, 0), (-1, 0), (0, 0)]
+    output_queue.monotonic = lambda: switch.clock.monotonic() + 2
+    assert [(each.timeout_ms, each.queued_ms) for each in output_queue.take().parcels] == [(3000, 0), (-1, 0), (0, 0)]

@@ -59,13 +59,13 @@ def test_backlog_is_discarded_only_when_the_time_to_return_is_over(switch, proce
 def test_backlog_of_a_thread_that_has_moved_to_another_router_is_not_discarded(switch, process, backlog):
     broadcast(switch)
     disconnect(switch, process)
-    switch.learn_thread(ThreadRecord(SLOW.name, SLOW.incarnation, switch.outlet("link"), "p", "other", 0))
+    switch.learn_thread(ThreadRecord(SLOW.name, SLOW.incarnation, switch.output_queue("link"), "p", "other", 0))
     switch.tick()
     assert (backlog.fate, switch.dropped) == (Fate.HANDED_OVER, {})
 
 
 def test_stored_backlog_of_a_thread_at_another_router_is_not_adopted(switch):
-    switch.learn_thread(ThreadRecord(SLOW.name, SLOW.incarnation, switch.outlet("link"), "p", "other", 0))
+    switch.learn_thread(ThreadRecord(SLOW.name, SLOW.incarnation, switch.output_queue("link"), "p", "other", 0))
     switch.held_broadcasts.adopt(SLOW)
     assert not switch.held_broadcasts.queues()
 

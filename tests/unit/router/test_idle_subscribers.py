@@ -81,12 +81,12 @@ async def test_work_for_a_subscriber_continues_while_its_reply_lacks_a_receipt(d
     await call.read()
     [router] = domain.routers
     [process] = [attachment for attachment in router.node.processes if attachment.process == "shop"]
-    process.outlet.wake = lambda: None  # The reply stays in the router.
+    process.output_queue.wake = lambda: None  # The reply stays in the router.
     process.monitored = False
     await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=1, reply=pb.Message(name="done"))]))
 
     with patch.object(embedded.EmbeddedTransport, "_note_traffic"):  # Its probes would count as traffic.
         await asyncio.sleep(2.5 * DORMANT_AFTER_SECONDS)
 
-    assert all(outlet.wants_obituaries for outlet in router.node.switch.outlets)
+    assert all(output_queue.wants_obituaries for output_queue in router.node.switch.output_queues)
     asking.cancel()

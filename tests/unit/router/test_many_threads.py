@@ -1,24 +1,24 @@
 """The end of many threads costs time in proportion to their number."""
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.outlet import Outlet
+from forebay.router.output_queue import OutputQueue
 from forebay.router.registry import ThreadRecord, ThreadRegistry
 from support.router.virtual import scenario
 from unit.router.switches import LIMITS
 
 
 def test_registry_lists_only_present_threads_and_rebuilds_its_order_seldom():
-    registry, outlet = ThreadRegistry(), Outlet("one", LIMITS)
+    registry, output_queue = ThreadRegistry(), OutputQueue("one", LIMITS)
     names = [f"t{number:04}" for number in range(1000)]
     for name in names:
-        registry.add(ThreadRecord(name, 1, outlet, "process", "router", 0))
+        registry.add(ThreadRecord(name, 1, output_queue, "process", "router", 0))
 
     lengths = set()
     for name in names[:900]:
-        registry.remove(name, outlet)
+        registry.remove(name, output_queue)
         lengths.add(len(registry._names))
     for name in ("t0899", "t0000"):  # The first is still in the sorted list, and the second is not.
-        registry.add(ThreadRecord(name, 2, outlet, "process", "router", 0))
+        registry.add(ThreadRecord(name, 2, output_queue, "process", "router", 0))
 
     assert [entry.name for entry in registry.page("", "t", 4)] == ["t0000", "t0899", "t0900", "t0901"]
     assert [entry.name for entry in registry.page("t0000", "t08", 4)] == ["t0899"]

@@ -166,7 +166,7 @@ def test_empty_process_name_is_rejected(processes):
 def test_thread_with_the_same_incarnation_moves_to_the_new_attachment(switch, processes):
     attach(processes, threads=["b"])
     moved = attach(processes, "q", 2, threads=["b"])
-    assert switch.registry.entries["b"].outlet is moved.outlet
+    assert switch.registry.entries["b"].output_queue is moved.output_queue
 
 
 def test_evicted_thread_is_notified_that_its_name_is_taken(switch, processes):
@@ -180,7 +180,7 @@ def test_evicted_thread_is_notified_that_its_name_is_taken(switch, processes):
 
 def test_eviction_looks_at_no_other_process(switch, processes):
     moved, other = attach(processes, threads=["b"]), attach(processes, "q", 2)
-    del other.outlet  # A search through all processes would fail.
+    del other.output_queue  # A search through all processes would fail.
 
     processes.evict(switch.registry.entries["b"], None)
 

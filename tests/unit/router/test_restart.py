@@ -34,7 +34,7 @@ def wait(switch, seconds):
 @pytest.mark.parametrize(("unreachable", "returning"), [(0, False), (30, True)])
 def test_messages_and_receipts_wait_for_the_slowest_client(switch, unreachable, returning):
     wait(switch, unreachable)
-    switch.parcels([parcel()], attach(switch, "a", returning=returning).outlet)
+    switch.parcels([parcel()], attach(switch, "a", returning=returning).output_queue)
     switch.receipts([receipt(sender="b@x")])
     wait(switch, SLOWEST_RECONNECT)
     freight = attach(switch, "b", returning=returning).take().freight
@@ -42,7 +42,7 @@ def test_messages_and_receipts_wait_for_the_slowest_client(switch, unreachable, 
 
 
 def test_broadcast_reaches_members_that_return_later_but_no_new_ones(switch):
-    switch.parcels([parcel("news@x", flags=MULTICAST)], attach(switch, "a").outlet)
+    switch.parcels([parcel("news@x", flags=MULTICAST)], attach(switch, "a").output_queue)
     members = [attach(switch, "b", "news"), attach(switch, "c", "news"), attach(switch, "d", "news", returning=False)]
     wait(switch, 60)
     assert ([len(each.take().freight.parcels) for each in members], switch.dropped) == ([1, 1, 0], {})
@@ -52,7 +52,7 @@ def test_broadcast_reaches_members_that_return_later_but_no_new_ones(switch):
 @pytest.mark.parametrize("other_groups", [0, MAX_ITEMS - 1])
 def test_replay_reaches_a_fast_thread_and_the_backlog_of_its_slow_sibling(switch, names, other_groups):
     switch.has_spill = True
-    switch.parcels([parcel("news@x", flags=MULTICAST)], attach(switch, "a").outlet)
+    switch.parcels([parcel("news@x", flags=MULTICAST)], attach(switch, "a").output_queue)
     process = attach(switch, "fast")
     process.handle(pb.AttachRequest(births=[pb.Birth(name="slow", has_backlog=True)]))
     memberships = [pb.Membership(thread="fast", group=f"g{index}", rejoin=True) for index in range(other_groups)]
@@ -68,7 +68,7 @@ def test_sender_of_many_broadcasts_pauses_until_all_members_can_be_back(switch):
     large = parcel("news@x", flags=MULTICAST)
     large.messages = bytes(500)
     switch.unknown_recipients.configure(switch.settings.grace, 1000)
-    switch.parcels([large], sender.outlet)
+    switch.parcels([large], sender.output_queue)
     for seconds, kind in ((0, pb.SIGNAL_KIND_XOFF), (60, pb.SIGNAL_KIND_XON)):
         wait(switch, seconds)
         switch.signals([pb.Signal(sender="a@x", recipient="news@x", kind=pb.SIGNAL_KIND_NTF_XON)])
@@ -76,14 +76,14 @@ def test_sender_of_many_broadcasts_pauses_until_all_members_can_be_back(switch):
 
 
 def test_message_to_another_domain_waits_for_the_link(switch):
-    switch.parcels([parcel("b@y")], attach(switch, "a").outlet)
-    link = switch.outlet("link")
+    switch.parcels([parcel("b@y")], attach(switch, "a").output_queue)
+    link = switch.output_queue("link")
     switch.set_routes({"y": link})
     assert len(link.take().parcels) == 1
 
 
 def test_whatever_nobody_returns_for_is_dropped_with_its_notice(switch):
-    switch.parcels([parcel(), parcel("b@y"), parcel("news@x", flags=MULTICAST)], attach(switch, "a").outlet)
+    switch.parcels([parcel(), parcel("b@y"), parcel("news@x", flags=MULTICAST)], attach(switch, "a").output_queue)
     wait(switch, 60)
     assert switch.dropped == {"skal-drop-no-recipient": 1, "skal-drop-no-network": 1, "skal-drop-no-members": 1}
 
@@ -109,7 +109,7 @@ def test_job_for_an_unknown_member_waits_unless_another_can_take_it(
     job = parcel(flags=flags)
     job.group = "pool"
 
-    switch.parcels([job], sender.outlet)
+    switch.parcels([job], sender.output_queue)
 
     assert len(attach(switch, "b").take().freight.parcels) == waits
     assert len(sender.take().freight.receipts) == (not waits)
@@ -119,6 +119,6 @@ def test_job_for_an_unknown_member_waits_unless_another_can_take_it(
 def test_only_a_probe_waits_for_the_first_member_of_a_group(switch, count, answers):
     sender = attach(switch, "a", returning=False)
 
-    switch.parcels([parcel("pool@x", count=count, flags=MULTICAST | NOTIFY_DROP)], sender.outlet)
+    switch.parcels([parcel("pool@x", count=count, flags=MULTICAST | NOTIFY_DROP)], sender.output_queue)
 
     assert len(sender.take().freight.receipts) == answers

@@ -2,7 +2,7 @@ import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import CONFIRM, MULTICAST, Flag
-from forebay.router.settings import OutletLimits
+from forebay.router.settings import OutputQueueLimits
 from unit.router.switches import attach, make_switch, parcel, receipt, signal
 
 XOFF, NTF_XON, XON = pb.SIGNAL_KIND_XOFF, pb.SIGNAL_KIND_NTF_XON, pb.SIGNAL_KIND_XON
@@ -13,17 +13,17 @@ def switch():
     return make_switch()
 
 
-def outcomes(outlet):
-    batch = outlet.take()
+def outcomes(output_queue):
+    batch = output_queue.take()
     return [(each.outcome, each.first, each.count, each.flags) for each in batch.receipts] if batch else []
 
 
-def kinds(outlet):
-    batch = outlet.take()
+def kinds(output_queue):
+    batch = output_queue.take()
     return [(each.kind, each.sender, each.recipient) for each in batch.signals] if batch else []
 
 
-def test_parcel_reaches_the_recipient_outlet_with_its_ttl_decremented(switch):
+def test_parcel_reaches_the_recipient_output_queue_with_its_ttl_decremented(switch):
     one, two = attach(switch, "a"), attach(switch, "b")
     switch.parcels([parcel(count=3)], one)
     [passed] = two.take().parcels
@@ -33,7 +33,7 @@ def test_parcel_reaches_the_recipient_outlet_with_its_ttl_decremented(switch):
 
 
 def test_parcel_for_another_domain_follows_its_route(switch):
-    route = switch.outlet("far")
+    route = switch.output_queue("far")
     switch.routes["y"] = route
     switch.parcels([parcel("b@y")], None)
     assert route.take().parcels[0].recipient == "b@y"
@@ -56,19 +56,19 @@ def test_undeliverable_parcel_is_dropped_with_a_receipt(switch, recipient, ttl, 
 
 def test_multicast_goes_once_to_each_process_with_members_and_no_receipt_comes(switch):
     one, two, three = attach(switch, "a", "b"), attach(switch, "c"), attach(switch, "d")
-    for name, outlet in (("a", one), ("b", one), ("c", two)):
-        switch.join("g", name, outlet)
+    for name, output_queue in (("a", one), ("b", one), ("c", two)):
+        switch.join("g", name, output_queue)
     switch.parcels([parcel("g@x", flags=MULTICAST), parcel("none@x", flags=MULTICAST)], one)
-    assert [len(outlet.take().parcels) for outlet in (one, two)] == [1, 1]
+    assert [len(output_queue.take().parcels) for output_queue in (one, two)] == [1, 1]
     assert three.take() is None
 
 
 def test_multicast_from_another_router_of_the_domain_goes_to_no_other_router(switch):
-    one, peer, other = attach(switch, "a"), switch.outlet("peer"), switch.outlet("other")
+    one, peer, other = attach(switch, "a"), switch.output_queue("peer"), switch.output_queue("other")
     switch.links |= {peer, other}
     switch.peers |= {peer, other}
-    for outlet in (peer, other):
-        switch.groups.add("g", outlet)
+    for output_queue in (peer, other):
+        switch.groups.add("g", output_queue)
     switch.join("g", "a", one)
     switch.parcels([parcel("g@x", flags=MULTICAST)], peer)
     assert (peer.take(), other.take()) == (None, None)
@@ -107,13 +107,13 @@ def test_a_process_that_reads_too_slowly_makes_its_senders_wait(switch):
     assert kinds(one) == [(XON, "b@x", "a@x")]
 
 
-def test_crash_notice_is_sent_once_to_every_outlet_except_its_source(switch):
-    one, two, link = attach(switch, "a"), attach(switch, "b"), switch.outlet("link")
+def test_crash_notice_is_sent_once_to_every_output_queue_except_its_source(switch):
+    one, two, link = attach(switch, "a"), attach(switch, "b"), switch.output_queue("link")
     switch.links.add(link)
     obituary = pb.Obituary(id="1", threads=["z@y"])
     switch.obituary(obituary, link)
     switch.obituary(obituary, one)
-    assert [len(outlet.take().obituaries) for outlet in (one, two)] == [1, 1]
+    assert [len(output_queue.take().obituaries) for output_queue in (one, two)] == [1, 1]
     assert link.take() is None
 
 
@@ -175,8 +175,8 @@ def test_observers_are_notified_of_thread_and_group_changes(switch):
     assert observer.seen == [("added", "a"), ("added", "b"), ("g", True), ("g", False), ("removed", "b")]
 
 
-def test_parcels_over_the_outlet_limit_are_dropped_without_a_receipt():
-    switch = make_switch(outlets=OutletLimits(high=20, low=10, limit=50, response=100))
+def test_parcels_over_the_output_queue_limit_are_dropped_without_a_receipt():
+    switch = make_switch(output_queues=OutputQueueLimits(high=20, low=10, limit=50, response=100))
     one, two = attach(switch, "a"), attach(switch, "b")
     switch.join("g", "b", two)
     for first in range(1, 8):
@@ -212,7 +212,7 @@ def test_stall_alarm_clears_when_the_process_detaches(switch):
     switch.clock.advance(2)
     switch.tick()
     assert switch.alarms.raised()
-    switch.outlets.discard(two)
+    switch.output_queues.discard(two)
     switch.tick()
     assert switch.alarms.raised() == []
 
@@ -239,7 +239,7 @@ def test_parcel_of_a_failed_link_gets_a_receipt_instead_of_a_second_delivery(
 
 @pytest.mark.parametrize(("members", "notice"), [("b", "skal-drop-full"), ("bc", "")])
 def test_a_broadcast_is_confirmed_only_if_a_queue_has_accepted_it(members, notice):
-    switch = make_switch(outlets=OutletLimits(high=5, low=2, limit=10))
+    switch = make_switch(output_queues=OutputQueueLimits(high=5, low=2, limit=10))
     one = attach(switch, "a")
     for name in members:
         switch.join("g", name, attach(switch, name))

@@ -1,4 +1,4 @@
-"""Outlets, the thread registry, group routes, alarms, traces and name rules."""
+"""Output queues, the thread registry, group routes, alarms, traces and name rules."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from forebay.protocols.router.message import plain_prefix
 from forebay.router import alarm_board, traces
 from forebay.router.alarm_board import AlarmBoard
 from forebay.router.group_routes import GroupRoutes
-from forebay.router.outlet import Outlet
+from forebay.router.output_queue import OutputQueue
 from forebay.router.registry import ThreadRecord, ThreadRegistry
 from forebay.router.settings import NameRule, RouterSettings
 from forebay.router.traces import Trace, Tracer
@@ -16,66 +16,66 @@ from support.common.fake_clock import FakeClock
 from unit.router.switches import LIMITS, parcel, receipt, signal
 
 
-def test_outlet_batches_parcels_up_to_the_response_size():
-    outlet, woken = Outlet("p", LIMITS), []
-    outlet.wake = lambda: woken.append(1)
-    outlet.parcel(parcel(messages=b"x" * 200))
-    outlet.parcel(parcel(messages=b"x" * 50))
-    outlet.parcel(parcel(messages=b"x" * 20))
-    outlet.signal(signal(1))
-    outlet.receipt(receipt())
-    outlet.obituary(pb.Obituary())
-    assert outlet.nbytes == 270
-    first = outlet.take()
+def test_output_queue_batches_parcels_up_to_the_response_size():
+    output_queue, woken = OutputQueue("p", LIMITS), []
+    output_queue.wake = lambda: woken.append(1)
+    output_queue.parcel(parcel(messages=b"x" * 200))
+    output_queue.parcel(parcel(messages=b"x" * 50))
+    output_queue.parcel(parcel(messages=b"x" * 20))
+    output_queue.signal(signal(1))
+    output_queue.receipt(receipt())
+    output_queue.obituary(pb.Obituary())
+    assert output_queue.nbytes == 270
+    first = output_queue.take()
     assert ([len(each.messages) for each in first.parcels], len(first.signals)) == ([200], 1)
     assert (len(first.receipts), len(first.obituaries)) == (1, 1)
-    assert [len(each.messages) for each in outlet.take().parcels] == [50]
-    assert [len(each.messages) for each in outlet.take().parcels] == [20]
-    assert outlet.take() is None
-    assert outlet.nbytes == 0
+    assert [len(each.messages) for each in output_queue.take().parcels] == [50]
+    assert [len(each.messages) for each in output_queue.take().parcels] == [20]
+    assert output_queue.take() is None
+    assert output_queue.nbytes == 0
     assert len(woken) == 6
 
 
 def test_duplicate_signals_are_coalesced_at_the_latest_position():
-    outlet = Outlet("p", LIMITS)
+    output_queue = OutputQueue("p", LIMITS)
     for kind in (pb.SIGNAL_KIND_XOFF, pb.SIGNAL_KIND_XON, pb.SIGNAL_KIND_XOFF, pb.SIGNAL_KIND_XOFF):
-        outlet.signal(signal(kind))
-    outlet.signal(signal(pb.SIGNAL_KIND_XON, sender="c@x"))
-    signals = [(each.sender, each.kind) for each in outlet.take().signals]
+        output_queue.signal(signal(kind))
+    output_queue.signal(signal(pb.SIGNAL_KIND_XON, sender="c@x"))
+    signals = [(each.sender, each.kind) for each in output_queue.take().signals]
     assert signals == [("a@x", pb.SIGNAL_KIND_XON), ("a@x", pb.SIGNAL_KIND_XOFF), ("c@x", pb.SIGNAL_KIND_XON)]
 
 
-def test_outlet_releases_blocked_senders_below_the_low_watermark():
-    outlet, released = Outlet("p", LIMITS), []
-    outlet.release = lambda outlet, waiters: released.extend(waiters)
+def test_output_queue_releases_blocked_senders_below_the_low_watermark():
+    output_queue, released = OutputQueue("p", LIMITS), []
+    output_queue.release = lambda output_queue, waiters: released.extend(waiters)
     for _ in range(3):
-        outlet.parcel(parcel(messages=b"x" * 40))
-    assert outlet.full
-    outlet.wait("a@x", "b@x")
-    outlet.wait("a@x", "b@x")
-    outlet.take()
+        output_queue.parcel(parcel(messages=b"x" * 40))
+    assert output_queue.full
+    output_queue.wait("a@x", "b@x")
+    output_queue.wait("a@x", "b@x")
+    output_queue.take()
     assert released == []
-    outlet.take()
+    output_queue.take()
     assert released == [("a@x", "b@x")]
 
 
-def test_outlet_adopts_the_parcels_and_blocked_senders_of_another():
-    former, outlet = Outlet("p", LIMITS), Outlet("p", LIMITS)
+def test_output_queue_adopts_the_parcels_and_blocked_senders_of_another():
+    former, output_queue = OutputQueue("p", LIMITS), OutputQueue("p", LIMITS)
     former.parcel(parcel())
     former.receipt(receipt())
     former.wait("a@x", "b@x")
-    outlet.adopt(former)
-    assert outlet.nbytes == 10
-    assert outlet.close() == [("a@x", "b@x")]
-    assert outlet.nbytes == 0
+    output_queue.adopt(former)
+    assert output_queue.nbytes == 10
+    assert output_queue.close() == [("a@x", "b@x")]
+    assert output_queue.nbytes == 0
 
 
-def entry(name, outlet):
-    return ThreadRecord(name, 1, outlet, "p", "r", 0)
+def entry(name, output_queue):
+    return ThreadRecord(name, 1, output_queue, "p", "r", 0)
 
 
-def test_the_registry_knows_threads_by_name_and_by_outlet():
-    registry, one, two = ThreadRegistry(), Outlet("1", LIMITS), Outlet("2", LIMITS)
+def test_the_registry_knows_threads_by_name_and_by_output_queue():
+    registry, one, two = ThreadRegistry(), OutputQueue("1", LIMITS), OutputQueue("2", LIMITS)
     for name in ("b", "a", "c"):
         registry.add(entry(name, one))
     registry.add(entry("b", two))
@@ -88,24 +88,24 @@ def test_the_registry_knows_threads_by_name_and_by_outlet():
     assert [each.name for each in registry.page("a", "", 10)] == ["c"]
 
 
-def test_groups_count_their_members_at_each_outlet():
-    outlets, one, two = GroupRoutes(), Outlet("1", LIMITS), Outlet("2", LIMITS)
-    assert outlets.join("g", "a", one)
-    assert not outlets.join("g", "a", one)
-    assert not outlets.join("g", "b", one)
-    outlets.add("g", two)
-    outlets.add("h", two)
-    assert set(outlets.outlets("g")) == {one, two}
-    assert outlets.of("a") == ["g"]
-    assert outlets.here() == ["g"]
-    assert outlets.drop("a", one) == []
-    assert set(outlets.outlets("g")) == {one, two}
-    assert not outlets.leave("g", "a", one)
-    assert outlets.drop("b", one) == ["g"]
-    assert set(outlets.outlets("g")) == {two}
-    outlets.remove_all(two)
-    assert not list(outlets.outlets("g"))
-    assert not list(outlets.outlets("h"))
+def test_groups_count_their_members_at_each_output_queue():
+    output_queues, one, two = GroupRoutes(), OutputQueue("1", LIMITS), OutputQueue("2", LIMITS)
+    assert output_queues.join("g", "a", one)
+    assert not output_queues.join("g", "a", one)
+    assert not output_queues.join("g", "b", one)
+    output_queues.add("g", two)
+    output_queues.add("h", two)
+    assert set(output_queues.output_queues("g")) == {one, two}
+    assert output_queues.of("a") == ["g"]
+    assert output_queues.here() == ["g"]
+    assert output_queues.drop("a", one) == []
+    assert set(output_queues.output_queues("g")) == {one, two}
+    assert not output_queues.leave("g", "a", one)
+    assert output_queues.drop("b", one) == ["g"]
+    assert set(output_queues.output_queues("g")) == {two}
+    output_queues.remove_all(two)
+    assert not list(output_queues.output_queues("g"))
+    assert not list(output_queues.output_queues("h"))
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ from forebay.common.clock import SystemClock
 from forebay.shovel.endpoints import BATCH_BYTES, BATCH_MESSAGES, Envelope, Outcome, Source, Stream
 from forebay.shovel.progress import Progress
 from forebay.shovel.pump import Pump
-from forebay.store.queueing.publishing.dedup import REMEMBERED_RUNS
+from forebay.store.queueing.publishing.publisher_sequences import REMEMBERED_RUNS
 from support.common.eventually import eventually
 
 

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.outfeed.token import decode
+from forebay.outfeed.article_ref import decode
 from forebay_spark.compaction.compaction import (
     CompactionLimits,
     CompactionResult,

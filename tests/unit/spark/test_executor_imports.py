@@ -107,7 +107,7 @@ def test_executors_need_the_same_versions_as_the_driver():
 
 @pytest.mark.parametrize(("module", "is_refused"), [("outcomes", False), ("messages", True), ("spill", True)])
 def test_light_packages_refuse_only_the_sources_that_need_the_services(module, is_refused):
-    absent = "dict.fromkeys(['forebay.feed_log', 'forebay.msgstore', 'forebay.spill'])"
+    absent = "dict.fromkeys(['forebay.feed_log_format', 'forebay.msgstore', 'forebay.spill'])"
     program = f"import sys; sys.modules.update({absent}); import forebay_spark.sources.{module}"
     result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
     assert (bool(result.returncode), "install the package forebay" in result.stderr) == (is_refused, is_refused)

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from google_crc32c import value
 
-from forebay.feed_log.log_segment import segment_name
-from forebay.feed_log.record_copies import GUARD, first_message_file
+from forebay.feed_log_format.log_segment import segment_name
+from forebay.feed_log_format.record_copies import GUARD, first_message_file
 from forebay.msgstore import FormatError, MessageStore, Put, StoreSettings
 from forebay.msgstore.disk import RealDisk
 from forebay.msgstore.queue_index.index import QueueIndex

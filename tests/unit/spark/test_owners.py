@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.outfeed.token import decode
+from forebay.outfeed.article_ref import decode
 from forebay.spill.keys import Kind
 from forebay_spark.compaction.compaction import CompactionLimits
 from forebay_spark.compaction.owners import compact_owner, compact_owners

@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.outfeed.token import Token, decode, message_key
+from forebay.outfeed.article_ref import ArticleRef, decode, message_key
 from forebay_spark.compaction.tokens import (
     HEADER,
     clamp_to_int64,
@@ -14,7 +14,7 @@ from forebay_spark.compaction.tokens import (
 )
 
 TOKENS = st.builds(
-    lambda name, seq, arrival, size, *counts: Token(name, message_key(name), seq, arrival, size, *counts),
+    lambda name, seq, arrival, size, *counts: ArticleRef(name, message_key(name), seq, arrival, size, *counts),
     st.binary(max_size=30).map(b"<".__add__),
     st.integers(0, 2**64 - 1),
     st.integers(0, 2**48 - 1),
@@ -26,19 +26,19 @@ TOKENS = st.builds(
 
 @pytest.mark.slow
 @given(st.lists(TOKENS, max_size=5))
-def test_parsed_token_headers_match_the_encoded_tokens(tokens: list[Token]) -> None:
+def test_parsed_token_headers_match_the_encoded_tokens(tokens: list[ArticleRef]) -> None:
     headers = parse_headers([token.encode() for token in tokens])
     found = [tuple(map(int, header)) for header in headers]
     assert found == [(token.seq, token.arrival, token.size, token.tries) for token in tokens]
 
 
 @given(TOKENS)
-def test_message_id_is_extracted_from_an_encoded_token(token: Token) -> None:
+def test_message_id_is_extracted_from_an_encoded_token(token: ArticleRef) -> None:
     assert message_id(token.encode()) == token.message_id
 
 
 @given(TOKENS, st.integers(0, 2**16 - 1))
-def test_with_tries_changes_only_the_attempt_count_of_a_token(token: Token, tries: int) -> None:
+def test_with_tries_changes_only_the_attempt_count_of_a_token(token: ArticleRef, tries: int) -> None:
     assert decode(with_tries(token.encode(), tries)) == token._replace(tries=tries)
 
 
@@ -52,7 +52,9 @@ def test_unsigned_header_values_are_clamped_to_the_int64_maximum() -> None:
 
 
 @given(TOKENS, TOKENS)
-def test_tokens_without_message_ids_are_duplicates_only_with_the_same_sequence_number(one: Token, other: Token) -> None:
+def test_tokens_without_message_ids_are_duplicates_only_with_the_same_sequence_number(
+    one: ArticleRef, other: ArticleRef
+) -> None:
     first, second = without_message_ids([one.encode(), other.encode()])
     assert (len(first), message_id(first), decode(first).seq) == (len(one.encode()), b"", one.seq)
     assert (identity(first) == identity(second)) == (one.seq == other.seq)

@@ -14,9 +14,9 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.management.queues import QueueReports
 from forebay.store.mqtt.wire import packets
 from forebay.store.mqtt.wire.fields import string, with_length
-from forebay.store.queueing.publishing.batch_routing import REPETITIONS, route_in_turns
+from forebay.store.queueing.publishing.batch_routing import MessageRouter
 from forebay.store.queueing.publishing.exchange_types import _TopicMatcher
-from forebay.store.queueing.publishing.router import MessageRouter
+from forebay.store.queueing.publishing.sliced_routing import REPETITIONS, route_in_turns
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.store.queueing.queue_process import QueueProcess
 from support.common.eventually import eventually

@@ -1,4 +1,4 @@
-"""The binary format of a job in Redis, used for both timetable rows and overflow stream entries.
+"""The binary format of a job in Redis, used for both table rows and overflow stream entries.
 
 Format version 1. Sizes are in bytes, and integers are big-endian:
 

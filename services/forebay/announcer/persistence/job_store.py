@@ -1,6 +1,6 @@
 """Persists the announcer's forwarding jobs in Redis, so that they survive a restart.
 
-Each queued, scheduled or running job is a row of a job table in Redis (a `Timetable`). If overflow is enabled, jobs
+Each queued, scheduled or running job is a row of a job table in Redis (a `RedisTable`). If overflow is enabled, jobs
 that do not fit in the in-memory queue go to a Redis stream instead.
 
 While Redis is full, new jobs are kept only in memory. Work that frees Redis memory continues: the rows of finished jobs
@@ -74,8 +74,8 @@ class JobStore:
         self.losses = spill.losses
         self._epoch = 0
         self._clock = clock
-        self._timetable = spill.timetable(OWNER)
-        self._timetable.value_bytes = lambda rows: rows * JOB_BYTES
+        self._redis_table = spill.redis_table(OWNER)
+        self._redis_table.value_bytes = lambda rows: rows * JOB_BYTES
         self._work = asyncio.Event()
         self._stream = OverflowStream(dispatcher, spill, clock, self._work.set)
         self.backpressure = self._stream.backpressure
@@ -153,7 +153,7 @@ class JobStore:
                     await self._load()
                 await self._write()
                 await self._stream.flush()
-                await self._timetable.release()
+                await self._redis_table.release()
             if self._changes or self._stream.has_unsynced:
                 log.warning("the newest jobs do not fit in Redis, and are lost", problem=self.problem)
         except (SpillError, TimeoutError) as error:
@@ -185,19 +185,19 @@ class JobStore:
         Jobs that are in memory but missing from Redis are added to the next write.
         """
         self._problem = LOADING
-        await self._timetable.load()
+        await self._redis_table.load()
         await self._stream.load()
         rows: set[PendingKey] = set()
         restored = 0
-        async for page in self._timetable.rows():
+        async for page in self._redis_table.rows():
             restored += self._adopt(page, rows)
-        if missing := max(self._timetable.missing, self._changes.count_missing(rows)):
+        if missing := max(self._redis_table.missing, self._changes.count_missing(rows)):
             self.losses.record(OWNER, missing)
         jobs = [*self._dispatcher.jobs, *self._dispatcher.jobs.detached]
         self._changes.reconcile(rows, jobs)
-        if self._timetable.lease_holder.epoch != self._epoch:
+        if self._redis_table.lease_holder.epoch != self._epoch:
             # After a rollback, a row that exists may be an older version of its job.
-            self._epoch = self._timetable.lease_holder.epoch
+            self._epoch = self._redis_table.lease_holder.epoch
             for job in jobs:
                 self._changes.job_updated(job)
         self._loaded = True
@@ -272,7 +272,7 @@ class JobStore:
             with suppress(TimeoutError):
                 async with asyncio.timeout(LEASE_CHECK_INTERVAL):
                     found = await self._work.wait()
-        self._timetable.lease_holder.require()
+        self._redis_table.lease_holder.require()
         self._stream.lease_holder.require()
         return found
 
@@ -298,7 +298,7 @@ class JobStore:
     async def _write_batch(self, batch: Batch, *, force: bool) -> None:
         times = self._times()
         rows = [self._row(job, times) for job in batch.values() if job is not None]
-        await self._timetable.change(rows, [row_key(key) for key, job in batch.items() if job is None], force=force)
+        await self._redis_table.change(rows, [row_key(key) for key, job in batch.items() if job is None], force=force)
 
     def _row(self, job: Job, times: ClockReading) -> Row:
         forwarder = self._dispatcher.forwarders.get(job.forwarder)

@@ -307,7 +307,7 @@ class Queue(Model):
     """Fraction of a full queue that is moved to the backlog at once, oldest first."""
 
 
-class PeerBacklog(Model):
+class PeerBacklogSettings(Model):
     """Backlog of articles for a peer, stored in the Spill."""
 
     enabled: Flag = True
@@ -529,7 +529,7 @@ class PeerSettings(Model):
     """
     queue: Queue = Queue()
     """In-memory queue of articles for the peer."""
-    backlog: PeerBacklog = PeerBacklog()
+    backlog: PeerBacklogSettings = PeerBacklogSettings()
     """Backlog of articles for the peer, stored in the Spill."""
     deferral: Deferral = Deferral()
     """Retry settings for articles that the peer defers."""

@@ -16,7 +16,7 @@ from forebay.cli.channel.batch_files import BatchFiles
 from forebay.cli.channel.default_journals import DefaultJournals, PortableLines
 from forebay.cli.channel.journal import Journal
 from forebay.cli.channel.journaled_input import JournaledInput
-from forebay.cli.channel.lines import ArticleRef, Instruction, LineSource, is_instruction, read_line
+from forebay.cli.channel.lines import InnArticleRef, Instruction, LineSource, is_instruction, read_line
 from forebay.cli.channel.news_spool import MAX_FILE_BYTES, NewsSpool
 from forebay.cli.channel.standard_input import StandardInput
 from forebay.cli.errors import IncompleteError, InputError
@@ -197,7 +197,7 @@ class ChannelFeeder:
                     self._sent.append(line)
                     yield self._addressed(article, reference) if self._reads_sites else article
 
-    def _addressed(self, article: bytes, reference: ArticleRef) -> bytes:
+    def _addressed(self, article: bytes, reference: InnArticleRef) -> bytes:
         if sites := reference.sites:
             return AddressedArticle(article, map(resource_name, sites))
         if self._follow_sites and not self._warned_of_sites:
@@ -213,12 +213,12 @@ class ChannelFeeder:
             self._unread.extend(lines)
         return True
 
-    def _next(self) -> Instruction | list[ArticleRef]:
+    def _next(self) -> Instruction | list[InnArticleRef]:
         """Parse the next input lines, and return either one innd command or a batch of article references.
 
         A batch ends before the next command. Invalid lines are logged and skipped.
         """
-        run: list[ArticleRef] = []
+        run: list[InnArticleRef] = []
         while self._unread and len(run) < READ_BATCH:
             line = self._unread.popleft()
             try:
@@ -227,7 +227,7 @@ class ChannelFeeder:
                 self.skipped += 1
                 log.warning("skipping an invalid input line", problem=str(error))
                 continue
-            if isinstance(found, ArticleRef):
+            if isinstance(found, InnArticleRef):
                 run.append(found)
                 self._reading.append(line)
             elif run:

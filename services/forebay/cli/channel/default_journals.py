@@ -13,7 +13,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from forebay.cli.channel.journal import Journal
-from forebay.cli.channel.lines import ArticleRef, LineSource, read_line
+from forebay.cli.channel.lines import InnArticleRef, LineSource, read_line
 from forebay.cli.errors import ConfigurationError
 
 SUFFIX = ".journal"
@@ -79,7 +79,7 @@ class PortableLines:
             article = read_line(line)
         except ValueError:
             return line  # The feeder reports it.
-        if not isinstance(article, ArticleRef):
+        if not isinstance(article, InnArticleRef):
             return line
         words = line.split()
         if not self._follow_sites:

@@ -37,7 +37,7 @@ class UnendedLine(str):
 
 
 @dataclass(frozen=True, slots=True)
-class ArticleRef:
+class InnArticleRef:
     """A reference to an article in INN's spool."""
 
     location: str
@@ -95,7 +95,7 @@ def starts_with_token(line: str) -> bool:
     return bool(_TOKEN.match(line))
 
 
-def read_line(line: str) -> ArticleRef | Instruction:
+def read_line(line: str) -> InnArticleRef | Instruction:
     """Parse an input line from INN's innd into a command or a reference to an article.
 
     An article is named by a storage token or by a file path. A token may be in any field of the line, but a path must
@@ -112,4 +112,4 @@ def read_line(line: str) -> ArticleRef | Instruction:
     if not token and "/" not in words[0]:
         remedy = "unless the line was cut, add the flag Wn to the newsfeeds entry"
         raise ValueError(f"{line.strip()!r:.300} has no storage token or path: {remedy}")
-    return ArticleRef(token or words[0], line)
+    return InnArticleRef(token or words[0], line)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import structlog
 
-from forebay.cli.channel.lines import ArticleRef
+from forebay.cli.channel.lines import InnArticleRef
 from forebay.cli.errors import ConfigurationError
 from forebay.cli.outfeed.article_formats import TERMINATOR, normalize_article
 from forebay.outfeed.incoming.article import stated_message_id
@@ -34,7 +34,7 @@ class NewsSpool:
         self._sm = sm
         self.directory = directory
 
-    async def read(self, articles: Sequence[ArticleRef]) -> list[bytes | OSError | None]:
+    async def read(self, articles: Sequence[InnArticleRef]) -> list[bytes | OSError | None]:
         """Read articles from INN's spool, and return one result for each.
 
         A result is the article with CRLF line endings, None if it no longer exists, or the `OSError` of an unreadable
@@ -47,7 +47,7 @@ class NewsSpool:
         files = iter(await asyncio.to_thread(self._files, [ref.path for ref in articles if not ref.is_token]))
         return [by_token.get(article.location) if article.is_token else next(files) for article in articles]
 
-    async def _by_tokens(self, articles: Sequence[ArticleRef]) -> dict[str, bytes]:
+    async def _by_tokens(self, articles: Sequence[InnArticleRef]) -> dict[str, bytes]:
         """Fetch articles with INN's `sm` program, and return those that still exist, by storage token."""
         tokens = [article.location for article in articles]
         found, is_complete = await self._retrieve(tokens)

@@ -8,8 +8,8 @@ from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.hosting.addresses import join_host_port
-from forebay.hosting.defaults import summarize
 from forebay.hosting.host_options import HostOptions
+from forebay.hosting.risky_settings import summarize
 from forebay.hosting.selection import namespaced_name
 from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig, log_risks
 from forebay.runtime import ResourceResult

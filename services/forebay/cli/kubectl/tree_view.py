@@ -18,7 +18,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import PlainConsole, make_table, print_json, stdout
 from forebay.cli.terminal import echo
 from forebay.common.printable import printable_line
-from forebay.hosting.defaults import Risk, cluster_risks, summarize
+from forebay.hosting.risky_settings import Risk, cluster_risks, summarize
 
 UNLIMITED_WIDTH = 10_000
 COLUMNS = ("resource", "ready", "reason", "age", "details")

@@ -13,8 +13,8 @@ from forebay.cli.terminal import echo
 from forebay.common.plurals import Count
 from forebay.conduit.specs import multicast_warnings
 from forebay.hosting.admission_warnings import admission_warnings
-from forebay.hosting.defaults import cluster_risks
 from forebay.hosting.documents import build_document
+from forebay.hosting.risky_settings import cluster_risks
 from forebay.hosting.service_kind import service_kind, service_resources
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.host_environment import HostEnvironment

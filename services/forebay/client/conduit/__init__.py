@@ -6,9 +6,6 @@ from forebay.client.conduit.node import Node
 from forebay.client.conduit.publisher import Publisher
 from forebay.client.conduit.settings import ConduitNodeSettings
 from forebay.client.conduit.subscription import Subscription
-from forebay.protocols.conduit.conduits.publisher import Congestion
-from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.errors import (
     ConduitError,
     InvalidUriError,
@@ -22,6 +19,9 @@ from forebay.protocols.conduit.errors import (
     UnknownPublisherError,
     WindowFullError,
 )
+from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.subscribers import Delivery
 from forebay.protocols.conduit.wire.properties import Durability
 

@@ -7,7 +7,7 @@ from math import inf
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.conduits.settings import HEADER_BYTES
+from forebay.protocols.conduit.reliability.settings import HEADER_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

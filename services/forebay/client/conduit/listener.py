@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from forebay.client.conduit.publisher import Publisher
-    from forebay.protocols.conduit.conduits.discards import Discard
-    from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
+    from forebay.protocols.conduit.reliability.discards import Discard
+    from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
     from forebay.protocols.conduit.session.events import PeerEvent
     from forebay.protocols.conduit.session.problems import PeerProblem
 

@@ -24,10 +24,10 @@ from forebay.common.cancellation import clean_up
 from forebay.common.ending import is_successful, until
 from forebay.common.misuse import MisuseError
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
-from forebay.protocols.conduit.conduits.publisher import Congestion
-from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
 from forebay.protocols.conduit.errors import SamplesLostError, UnknownPublisherError
+from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
 from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.discovery import Discovery
@@ -45,10 +45,10 @@ if TYPE_CHECKING:
     from forebay.client.conduit.settings import ConduitNodeSettings
     from forebay.client.conduit.subscription import Callback
     from forebay.protocols.conduit.audience import Audience
-    from forebay.protocols.conduit.conduits.publisher import Publisher as PublisherState
-    from forebay.protocols.conduit.conduits.publisher import Write
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.participant import Participant
+    from forebay.protocols.conduit.reliability.publisher import Publisher as PublisherState
+    from forebay.protocols.conduit.reliability.publisher import Write
     from forebay.protocols.conduit.session.events import PeerEvent
     from forebay.protocols.conduit.subscribers import Delivery
     from forebay.protocols.conduit.wire.properties import Durability

@@ -19,8 +19,8 @@ from forebay.conduit.durable.recovery import recover
 from forebay.conduit.durable.retained_writer import RetainedWriter
 from forebay.conduit.durable.subscription import DurableSubscription, no_such_subscription
 from forebay.conduit.errors import RETRY_SECONDS
-from forebay.protocols.conduit.conduits.waiters import Waiters
 from forebay.protocols.conduit.errors import ConduitError
+from forebay.protocols.conduit.reliability.waiters import Waiters
 from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.uri.syntax import check_uri
 from forebay.spill import SpillError
@@ -205,7 +205,7 @@ class DurableManager:
             return
         retained = self._runtime.core.declarations.histories.retained
         self.retained_writer = RetainedWriter(
-            recovered.retained_in.timetable(retained_owner(self._node)), retained, self._clock
+            recovered.retained_in.redis_table(retained_owner(self._node)), retained, self._clock
         )
         for delivery in recovered.retained:
             retained.restore(delivery.uri, delivery.samples)

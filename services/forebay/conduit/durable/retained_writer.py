@@ -13,7 +13,7 @@ from forebay.spill.batch_rows import UNORDERED
 if TYPE_CHECKING:
     from forebay.common.clock import Clock
     from forebay.protocols.conduit.declarations.sample_history import RetainedSamples
-    from forebay.spill import Timetable
+    from forebay.spill import RedisTable
 
 BATCH_BYTES = 4 << 20
 """Approximate maximum size of one write."""
@@ -25,7 +25,7 @@ class RetainedWriter(TableWriter):
     The samples also stay in memory, so whatever Redis loses while the node runs is written again.
     """
 
-    def __init__(self, table: Timetable, retained: RetainedSamples, clock: Clock) -> None:
+    def __init__(self, table: RedisTable, retained: RetainedSamples, clock: Clock) -> None:
         super().__init__(table, clock)
         self._retained = retained
         self._dirty: dict[str, int] = {}

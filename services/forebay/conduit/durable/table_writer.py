@@ -15,7 +15,7 @@ from forebay.spill.pump import RETRY_DELAY
 
 if TYPE_CHECKING:
     from forebay.common.clock import Clock
-    from forebay.spill import Timetable
+    from forebay.spill import RedisTable
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -27,7 +27,7 @@ class TableWriter(ABC):
     writer does not delay the other writers.
     """
 
-    def __init__(self, table: Timetable, clock: Clock) -> None:
+    def __init__(self, table: RedisTable, clock: Clock) -> None:
         self.problem = ""
         """The reason that the last write failed, or ""."""
         self.changed = Notifier()

@@ -19,8 +19,8 @@ from collections import deque
 from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.errors import UnknownPublisherError
+from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.subscribers import may_overflow
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.spill.errors import SpillFullError
@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from forebay.conduit.streams.sample_counters import SampleCounters
-    from forebay.protocols.conduit.conduits.publisher import PublisherSettings
-    from forebay.protocols.conduit.conduits.publisher_route import Receipt
     from forebay.protocols.conduit.declarations.routing_table import SampleTargets
+    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
+    from forebay.protocols.conduit.reliability.publisher_route import Receipt
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
     from forebay.spill import Spool
 

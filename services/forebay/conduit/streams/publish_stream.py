@@ -9,7 +9,7 @@ from forebay.common.cancellation import detach
 from forebay.conduit.errors import stopping, translate_errors
 from forebay.conduit.streams.outcomes import BatchOutcome, OutcomeBuffer
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.protocols.conduit.conduits.discards import Attempt
+from forebay.protocols.conduit.reliability.discards import Attempt
 from forebay.runtime.grpc.response_size import split
 
 if TYPE_CHECKING:

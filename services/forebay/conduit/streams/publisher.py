@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
 from forebay.protocols.conduit.audience import NO_AUDIENCE, POLL_INTERVAL, UNRELIABLE
-from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from forebay.protocols.conduit.subscribers import DurableHandler
 from forebay.protocols.conduit.transport.watches import until_clear
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle, PublisherSpillQueue
     from forebay.conduit.streams.sample_counters import SampleCounters
     from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
-    from forebay.protocols.conduit.conduits.waiters import Obstacle
+    from forebay.protocols.conduit.reliability.waiters import Obstacle
     from forebay.protocols.conduit.transport.discovery import Discovery
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 

@@ -46,7 +46,11 @@ async def observe(session: Session) -> list[Item]:
     own.values = {
         "messages": status.messages,
         "dropped": sum(status.dropped.values()),
-        "waiting": sum(outlet.waiting_octets for outlets in (status.processes, status.links) for outlet in outlets),
+        "waiting": sum(
+            output_queue.waiting_octets
+            for output_queues in (status.processes, status.links)
+            for output_queue in output_queues
+        ),
         "spilled": status.spilled_octets,
         "threads": status.threads,
         "processes": len(status.processes),
@@ -94,7 +98,7 @@ def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
 
 
 async def threads(call: Call) -> Table:
-    """Return a table of the threads (named message endpoints) that are registered in a Router's domain."""
+    """Return a table of the Router threads that are registered in a Router's domain."""
     rows: list[list[Cell]] = [
         [Code(thread.name), thread.process, thread.router, " ".join(thread.groups), format_time(thread.since.seconds)]
         for thread in await first(call.session.client(RouterClient).threads(), MAX_ROWS)

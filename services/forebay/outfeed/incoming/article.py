@@ -21,10 +21,10 @@ from functools import lru_cache, partial
 from operator import itemgetter
 from typing import NamedTuple, NoReturn
 
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.errors import ArticleError
 from forebay.outfeed.incoming.dates import parse_date
 from forebay.outfeed.incoming.wire_form import TERMINATOR, checked_wire, to_wire
-from forebay.outfeed.token import message_key
 
 MAX_MESSAGE_ID_BYTES = 250
 """Maximum length of a message ID in bytes (RFC 3977 section 3.6)."""

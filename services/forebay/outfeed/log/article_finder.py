@@ -6,9 +6,9 @@ peers keep up, there is therefore nothing to index. A Withdraw call skips the de
 
 import asyncio
 
+from forebay.outfeed.article_ref import ArticleRef, message_key
 from forebay.outfeed.log.article_index import ArticleIndex
 from forebay.outfeed.log.feed_log import FeedLog
-from forebay.outfeed.token import Token, message_key
 
 READ_BATCH = 1000
 SWEEP_ENTRIES = 5000
@@ -59,7 +59,7 @@ class ArticleFinder:
             self._position = min(following, head)
             await asyncio.sleep(0)
 
-    def find(self, message_id: bytes) -> list[Token]:
+    def find(self, message_id: bytes) -> list[ArticleRef]:
         """Look up a message ID in the index, and return references to its feed log records.
 
         Records that no peer needs any more are left out.

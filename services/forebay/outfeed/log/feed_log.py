@@ -15,14 +15,15 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from typing import TypeVar
 
-from forebay.feed_log.log_segment import SEGMENT_BITS, SLOT_MASK, LogRecord
-from forebay.feed_log.releases import state
+from forebay.feed_log_format.log_segment import SEGMENT_BITS, SLOT_MASK, LogRecord
+from forebay.feed_log_format.releases import state
 from forebay.msgstore import MessageStore, Put
 from forebay.msgstore.committer import Committer
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.errors import DiskFullError, StoreFailedError
+from forebay.outfeed.article_ref import ArticleRef, message_key
 from forebay.outfeed.errors import LogFullError
 from forebay.outfeed.log.disk_files import DISK_FULL_ERRNOS, disk_failure
 from forebay.outfeed.log.log_files import LogFiles
@@ -30,7 +31,6 @@ from forebay.outfeed.log.log_recovery import Recovered, recover, write_clean_mar
 from forebay.outfeed.log.log_writer import Batch, LogWriter
 from forebay.outfeed.log.ownership import Ownership, PendingChanges
 from forebay.outfeed.log.ownership_journal import OwnershipJournal, changes
-from forebay.outfeed.token import Token, message_key
 
 MAX_PENDING = 1 << 16
 """Maximum number of records waiting to be written. Further callers of `append` wait."""
@@ -360,7 +360,7 @@ class FeedLog:
         self._admit()
         return batch.first
 
-    def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
+    def release(self, peer: int, tokens: Sequence[ArticleRef]) -> list[ArticleRef]:
         """Record that a peer no longer needs these articles, and return those that it needed until now.
 
         The result has no duplicates. Do not remove an article's body from the message store until `flush` has returned
@@ -384,7 +384,7 @@ class FeedLog:
         """
         self._ownership.advance(peer, seq)
 
-    def read(self, start: int, limit: int, peer: int) -> tuple[list[Token], int]:
+    def read(self, start: int, limit: int, peer: int) -> tuple[list[ArticleRef], int]:
         """Read up to `limit` references to the articles that a peer needs, from the sequence number `start`.
 
         Return them with the sequence number at which to continue. This reads from disk, a few hundred KB per thousand
@@ -393,21 +393,21 @@ class FeedLog:
         wanted, following = self._ownership.wanted(peer, start, limit)
         return self._files.tokens(wanted), following
 
-    def read_each(self, peer: int, seqs: Iterable[int]) -> list[Token]:
+    def read_each(self, peer: int, seqs: Iterable[int]) -> list[ArticleRef]:
         """Read references to the articles with the sequence numbers `seqs`, which must be ascending.
 
         Articles that the peer no longer needs are skipped, and so are corrupt records.
         """
         return self._files.tokens(self._ownership.wanted_of(peer, seqs))
 
-    def read_needed(self, seq: int) -> list[Token]:
-        """Read the feed log record with the sequence number `seq`, and return its `Token` in a one-item list.
+    def read_needed(self, seq: int) -> list[ArticleRef]:
+        """Read the feed log record with the sequence number `seq`, and return its `ArticleRef` in a one-item list.
 
         The list is empty if no peer needs that article, or if the record is corrupt.
         """
         return self._files.tokens([(seq >> SEGMENT_BITS, [seq & SLOT_MASK])]) if self.is_needed(seq) else []
 
-    def read_oldest(self, start: int, limit: int) -> tuple[list[Token], int]:
+    def read_oldest(self, start: int, limit: int) -> tuple[list[ArticleRef], int]:
         """Read references to up to `limit` articles that some peer still needs, oldest first.
 
         Reading begins at the sequence number `start`. Also return the sequence number at which to continue.

@@ -3,8 +3,8 @@
 from collections.abc import Container, Iterable, Iterator, Sequence
 from threading import Lock
 
-from forebay.feed_log.frames import HEADER_SIZE, Gap, content_start, header
-from forebay.feed_log.log_segment import (
+from forebay.feed_log_format.frames import HEADER_SIZE, Gap, content_start, header
+from forebay.feed_log_format.log_segment import (
     DIRECTORY,
     KIND,
     SLOT_MASK,
@@ -14,9 +14,9 @@ from forebay.feed_log.log_segment import (
 )
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk
+from forebay.outfeed.article_ref import ArticleRef, message_key
 from forebay.outfeed.log.disk_files import read_file, sync_names, write_fresh
 from forebay.outfeed.log.segment_index import SegmentIndex
-from forebay.outfeed.token import Token, message_key
 
 
 class LogFiles:
@@ -63,24 +63,26 @@ class LogFiles:
         for _, _, entry in entries(data, [], content_start(data, KIND, name)):
             yield entry
 
-    def tokens(self, wanted: Iterable[tuple[int, Sequence[int]]]) -> list[Token]:
+    def tokens(self, wanted: Iterable[tuple[int, Sequence[int]]]) -> list[ArticleRef]:
         """Read article references from the feed log's segment files, skipping corrupt records.
 
         Each item of `wanted` is a segment number and the indexes of the records to read from that segment.
         """
-        found: list[Token] = []
+        found: list[ArticleRef] = []
         for number, slots in wanted:
             found += self._tokens(number, slots[0], slots[-1], frozenset(slots))
         return found
 
-    def _tokens(self, number: int, first: int, last: int, slots: Container[int]) -> Iterator[Token]:
+    def _tokens(self, number: int, first: int, last: int, slots: Container[int]) -> Iterator[ArticleRef]:
         with self._swap:
             offset, end = self.indexes[number].span(first, last)
             data = read_file(self._disk, segment_name(number), offset, end)
         gaps: list[Gap] = []
         for _, _, entry in entries(data, gaps, 0):
             if entry.seq & SLOT_MASK in slots:
-                yield Token(entry.message_id, message_key(entry.message_id), entry.seq, entry.arrival, entry.size, 0)
+                yield ArticleRef(
+                    entry.message_id, message_key(entry.message_id), entry.seq, entry.arrival, entry.size, 0
+                )
         self.note(segment_name(number), gaps, offset)
 
     def note(self, name: str, gaps: Iterable[Gap], offset: int = 0) -> None:

@@ -4,12 +4,12 @@ from array import array
 from contextlib import closing
 from dataclasses import dataclass
 
-from forebay.feed_log.frames import Gap, content_start, scan, torn_tail
-from forebay.feed_log.log_segment import DIRECTORY as LOG_DIRECTORY
-from forebay.feed_log.log_segment import SLOT_MASK, Entry, segment_name, segment_number
-from forebay.feed_log.releases import DIRECTORY as JOURNAL_DIRECTORY
-from forebay.feed_log.releases import KIND, journal_name, journal_number, replay, state
-from forebay.feed_log.segment_bits import SegmentBits
+from forebay.feed_log_format.frames import Gap, content_start, scan, torn_tail
+from forebay.feed_log_format.log_segment import DIRECTORY as LOG_DIRECTORY
+from forebay.feed_log_format.log_segment import SLOT_MASK, Entry, segment_name, segment_number
+from forebay.feed_log_format.releases import DIRECTORY as JOURNAL_DIRECTORY
+from forebay.feed_log_format.releases import KIND, journal_name, journal_number, replay, state
+from forebay.feed_log_format.segment_bits import SegmentBits
 from forebay.msgstore.damage_log import DamageLog
 from forebay.msgstore.disk import Disk, settle
 from forebay.msgstore.errors import FormatError

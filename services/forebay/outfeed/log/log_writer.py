@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from forebay.feed_log.frames import HEADER_SIZE, header
-from forebay.feed_log.log_segment import (
+from forebay.feed_log_format.frames import HEADER_SIZE, header
+from forebay.feed_log_format.log_segment import (
     DIRECTORY,
     KIND,
     SEGMENT_BITS,
@@ -21,7 +21,7 @@ from forebay.feed_log.log_segment import (
     encode,
     segment_name,
 )
-from forebay.feed_log.record_copies import encode_copy
+from forebay.feed_log_format.record_copies import encode_copy
 from forebay.msgstore import MessageStore, Put
 from forebay.msgstore.disk import Disk, File
 from forebay.msgstore.disk_health import DiskFault

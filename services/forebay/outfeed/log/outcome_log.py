@@ -18,8 +18,8 @@ import structlog
 
 from forebay.common.clock import Clock, wall_ms
 from forebay.msgstore.disk import Disk
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.log.outcome_files import OutcomeFiles, OutcomeLogSettings
-from forebay.outfeed.token import Token
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -39,7 +39,7 @@ class _Outcomes(NamedTuple):
     peer: str
     outcome: str
     reason: str
-    tokens: Sequence[Token]
+    tokens: Sequence[ArticleRef]
     groups: Sequence[bytes]
 
     def lines(self) -> bytes:
@@ -56,7 +56,7 @@ class _Sample(NamedTuple):
     time: int
     peer: str
     backlog: Mapping[str, int]
-    tokens: Sequence[Token] = ()
+    tokens: Sequence[ArticleRef] = ()
 
     def lines(self) -> bytes:
         return _json({"time": self.time, "peer": self.peer, "backlog": dict(self.backlog)}) + b"\n"
@@ -97,7 +97,7 @@ class OutcomeLog:
         """Number of files deleted to stay within the size limit."""
         return self._files.deleted
 
-    def add(self, peer: str, outcome: str, reason: str, tokens: Sequence[Token]) -> None:
+    def add(self, peer: str, outcome: str, reason: str, tokens: Sequence[ArticleRef]) -> None:
         """Record an outcome for articles at a peer."""
         if not tokens:
             return

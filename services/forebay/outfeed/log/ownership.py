@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 from itertools import groupby, islice
 from typing import NamedTuple
 
-from forebay.feed_log.log_segment import SEGMENT_BITS, SLOT_MASK
-from forebay.feed_log.segment_bits import SegmentBits
+from forebay.feed_log_format.log_segment import SEGMENT_BITS, SLOT_MASK
+from forebay.feed_log_format.segment_bits import SegmentBits
+from forebay.outfeed.article_ref import ArticleRef, total_size
 from forebay.outfeed.log.segment_index import INDEX_STEP
-from forebay.outfeed.token import Token, total_size
 
 READ_SPAN = 4096
 """Maximum number of records scanned in one read."""
@@ -135,19 +135,19 @@ class Ownership:
         for peer, size in segment.owed_bytes(written.sizes).items():
             self.owed_bytes[peer] += size
 
-    def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
+    def release(self, peer: int, tokens: Sequence[ArticleRef]) -> list[ArticleRef]:
         """Mark articles as no longer needed by a peer.
 
         Return the articles that this changed, leaving out those that were already marked.
         """
-        released: list[Token] = []
+        released: list[ArticleRef] = []
         for number, some in _by_segment(tokens):
             released += self._release(peer, number, some)
         self._pending.keys += [token.key for token in released]
         self.owed_bytes[peer] -= total_size(released)
         return released
 
-    def _release(self, peer: int, number: int, tokens: Sequence[Token]) -> Sequence[Token]:
+    def _release(self, peer: int, number: int, tokens: Sequence[ArticleRef]) -> Sequence[ArticleRef]:
         segment = self.segments.get(number)
         if segment is None:
             return []
@@ -331,14 +331,14 @@ def _slot_runs(seqs: Sequence[int]) -> list[tuple[int, list[int]]]:
     return [(number, [seq & SLOT_MASK for seq in run]) for number, run in groupby(seqs, SEGMENT_BITS.__rrshift__)]
 
 
-def _by_segment(tokens: Sequence[Token]) -> Iterable[tuple[int, Sequence[Token]]]:
+def _by_segment(tokens: Sequence[ArticleRef]) -> Iterable[tuple[int, Sequence[ArticleRef]]]:
     if not tokens:
         return []
     seqs = [token.seq for token in tokens]
     number = min(seqs) >> SEGMENT_BITS
     if max(seqs) >> SEGMENT_BITS == number:
         return [(number, tokens)]
-    parts: defaultdict[int, list[Token]] = defaultdict(list)
+    parts: defaultdict[int, list[ArticleRef]] = defaultdict(list)
     for token in tokens:
         parts[token.seq >> SEGMENT_BITS].append(token)
     return parts.items()

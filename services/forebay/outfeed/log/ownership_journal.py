@@ -7,8 +7,8 @@ log share one write and one sync. When the journal grows too large, it is replac
 from collections.abc import Iterable
 from contextlib import suppress
 
-from forebay.feed_log.frames import header
-from forebay.feed_log.releases import DIRECTORY, KIND, checkpoints, journal_name, releases, runs
+from forebay.feed_log_format.frames import header
+from forebay.feed_log_format.releases import DIRECTORY, KIND, checkpoints, journal_name, releases, runs
 from forebay.msgstore.disk import Disk, File
 from forebay.outfeed.log.disk_files import disk_failure, sync_names, write_fresh
 from forebay.outfeed.log.ownership import PendingChanges

@@ -3,7 +3,7 @@
 import json
 from collections.abc import Iterable
 
-from forebay.feed_log.frames import VERSION
+from forebay.feed_log_format.frames import VERSION
 from forebay.msgstore.disk import Disk
 from forebay.msgstore.errors import FormatError
 from forebay.outfeed.errors import OutfeedError

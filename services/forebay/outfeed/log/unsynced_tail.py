@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from itertools import compress
 from threading import Lock
 
-from forebay.feed_log.frames import scan
-from forebay.feed_log.log_segment import DIRECTORY, segment_name
-from forebay.feed_log.record_copies import GUARD, Marker, completed, find_marker, marker_frame
+from forebay.feed_log_format.frames import scan
+from forebay.feed_log_format.log_segment import DIRECTORY, segment_name
+from forebay.feed_log_format.record_copies import GUARD, Marker, completed, find_marker, marker_frame
 from forebay.msgstore import MessageStore
 from forebay.msgstore.disk import Disk, File, replace, settle
 from forebay.msgstore.disk_health import DiskFault

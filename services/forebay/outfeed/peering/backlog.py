@@ -16,11 +16,11 @@ from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
+from forebay.outfeed.article_ref import ArticleRef, decode_all, read_token
 from forebay.outfeed.peering.parked_articles import ParkedArticles
 from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.peer_queue import PeerQueue, extract, pop, put_back
 from forebay.outfeed.peering.resend_index import ResendIndex
-from forebay.outfeed.token import Token, decode_all, read_token
 from forebay.spill import (
     DeadLetter,
     Dropped,
@@ -81,13 +81,13 @@ class BacklogOwner(Protocol):
     def take_back(self, seqs: list[int]) -> None:
         """Mark these unsent articles as pending in the feed log again, as their Redis entries are being removed."""
 
-    def unpark(self, limit: int) -> list[Token]:
+    def unpark(self, limit: int) -> list[ArticleRef]:
         """Read up to `limit` deferred articles back from the feed log.
 
         The peer asked to retry these articles later. They were left in the log because Redis could not store them.
         """
 
-    def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
+    def dropped(self, dropped: Dropped, tokens: list[ArticleRef]) -> None:
         """Record that the peer will not receive these articles, because their Redis entries were dropped.
 
         `dropped` gives the cause: a size limit, an age limit or a compaction. `tokens` must not include articles that
@@ -138,7 +138,7 @@ class DeferralBackoff:
 class PendingDeadLetter(NamedTuple):
     """An article that is waiting to be written to the dead-letter stream."""
 
-    token: Token
+    token: ArticleRef
     reason: str
 
 
@@ -309,7 +309,7 @@ class DroppedEntryReleaser:
         self._owner.dropped(dropped, [token for token in tokens if self._lacks(token.seq)])
 
 
-class Backlog:
+class PeerBacklog:
     """A peer's backlog in Redis: stores the articles that overflow memory, and reads them back.
 
     All I/O happens in the `drain` task. The other methods that the peer's feed calls only update memory and wake that
@@ -337,7 +337,7 @@ class Backlog:
         self._stepped = asyncio.Condition()
         self._resend_index = ResendIndex()
         self._resend_reader = ResendReader(owner, self._resend_index, self.unsynced)
-        self._deferred: deque[Token] = deque()
+        self._deferred: deque[ArticleRef] = deque()
         self._dead_letters: deque[PendingDeadLetter] = deque()
         self._writing = False
         self._is_empty = False
@@ -420,11 +420,11 @@ class Backlog:
         if not self._is_empty:
             self._wakeup.set()
 
-    def by_origin(self, tokens: Sequence[Token]) -> tuple[list[Token], list[Token]]:
+    def by_origin(self, tokens: Sequence[ArticleRef]) -> tuple[list[ArticleRef], list[ArticleRef]]:
         """Split articles into those that came from the feed log and those that were read back from Redis."""
         return self._resend_index.by_origin(tokens)
 
-    def finish(self, tokens: list[Token]) -> list[Token]:
+    def finish(self, tokens: list[ArticleRef]) -> list[ArticleRef]:
         """Acknowledge the Redis entries of articles that need no further attempt at sending.
 
         Return the articles in `tokens` that have no Redis entry.
@@ -434,7 +434,7 @@ class Backlog:
             self.spool.ack(entry_ids)
         return fresh
 
-    def defer(self, tokens: Iterable[Token]) -> None:
+    def defer(self, tokens: Iterable[ArticleRef]) -> None:
         """Queue articles for the Redis stream of deferred articles."""
         tokens = list(tokens)
         self._deferred.extend(tokens)
@@ -455,7 +455,7 @@ class Backlog:
         self._deferred.extend(resent)
         self.park(fresh)
 
-    def park(self, tokens: list[Token]) -> None:
+    def park(self, tokens: list[ArticleRef]) -> None:
         """Let deferred articles wait for their retry in the feed log on disk, because Redis cannot take them.
 
         The usual retry delay applies, except to articles that have never been sent, which have no delay.
@@ -468,12 +468,12 @@ class Backlog:
     def _delay_ms(self, tries: int) -> int:
         return int(self.deferral_backoff.after(tries) * 1000)
 
-    def dead_letter(self, tokens: Iterable[Token], reason: str) -> None:
+    def dead_letter(self, tokens: Iterable[ArticleRef], reason: str) -> None:
         """Queue articles for the dead-letter stream."""
         self._dead_letters.extend(PendingDeadLetter(token, reason) for token in tokens)
         self.wake()
 
-    def take_unwritten(self, kind: Kind, choose: Callable[[Iterable[Token]], int]) -> list[Token]:
+    def take_unwritten(self, kind: Kind, choose: Callable[[Iterable[ArticleRef]], int]) -> list[ArticleRef]:
         """Remove and return the oldest articles that wait to be written to Redis as dead letters or deferrals.
 
         `kind` is DEAD or DEFERRED, and selects the in-memory queue. `choose` receives the articles of that queue, and
@@ -484,7 +484,7 @@ class Backlog:
         count = choose(pending.token for pending in self._dead_letters)
         return [pending.token for pending in pop(self._dead_letters, count)]
 
-    def extract_unwritten(self, kind: Kind, seqs: Container[int]) -> list[Token]:
+    def extract_unwritten(self, kind: Kind, seqs: Container[int]) -> list[ArticleRef]:
         """Remove and return the articles in `seqs` from an in-memory queue of pending writes to Redis.
 
         `kind` selects the queue: deferred articles or dead letters.
@@ -577,7 +577,7 @@ class Backlog:
         if tokens := self._queue.take_spilling(APPEND_BATCH):
             await self._append(Kind.BACKLOG, tokens, self._queue.spilling)
 
-    async def _append(self, kind: Kind, tokens: list[Token], origin: deque[Token]) -> None:
+    async def _append(self, kind: Kind, tokens: list[ArticleRef], origin: deque[ArticleRef]) -> None:
         """Write articles from memory to the peer's Redis stream of the given kind.
 
         The articles were taken from the queue `origin`. Any that could not be written are put back at its head.
@@ -594,7 +594,7 @@ class Backlog:
             raise
         self._track_append(tokens, durable)
 
-    def _track_append(self, tokens: list[Token], durable: Durable) -> None:
+    def _track_append(self, tokens: list[ArticleRef], durable: Durable) -> None:
         seqs = [token.seq for token in tokens]
         self.spool.ack(self._resend_index.mark_moved(seqs))
         self.unsynced.add(durable, seqs)
@@ -618,7 +618,7 @@ class Backlog:
         for token in resent:
             self._resend_index.leave(token.seq)
 
-    def _detach_if_refused(self, tokens: list[Token], error: BaseException) -> None:
+    def _detach_if_refused(self, tokens: list[ArticleRef], error: BaseException) -> None:
         """Handle a failure to move articles from one of the peer's Redis streams to another.
 
         If the cause is that Redis is full, acknowledge the articles' old entries anyway, so that sending can continue.

@@ -12,13 +12,13 @@ import structlog
 
 from forebay.common.backoff import Backoff, BackoffSettings
 from forebay.common.clock import Clock
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.peering.connection_scaler import ConnectionScaler, GrowthSettings
 from forebay.outfeed.peering.poison import DisconnectTracker
 from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.connection import Connection, ConnectionSettings
 from forebay.outfeed.sending.feed import Bodies, FeedConnection, OnLoaded, Outcome
 from forebay.outfeed.sending.handshake import Login
-from forebay.outfeed.token import Token
 
 log = structlog.stdlib.get_logger(__name__)
 _VALID_OUTCOMES = frozenset({Outcome.ACCEPTED, Outcome.REFUSED, Outcome.REJECTED, Outcome.DEFERRED})
@@ -33,25 +33,25 @@ class ArticleSource(Protocol):
     It serves the whole pool of one peer, whereas `Feed` serves a single connection.
     """
 
-    def take(self, limit: int) -> list[Token]:
+    def take(self, limit: int) -> list[ArticleRef]:
         """Return up to `limit` articles to offer next, in order."""
 
-    def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
+    def load(self, tokens: Sequence[ArticleRef], on_loaded: OnLoaded) -> Bodies | None:
         """Return the articles' bodies, or None if they are passed to `on_loaded` after a disk read."""
 
-    def suspect(self, tokens: list[Token]) -> None:
+    def suspect(self, tokens: list[ArticleRef]) -> None:
         """Report articles that the peer failed on while it handled other articles normally.
 
         The articles are then suspected of causing these failures, which do not count against the peer.
         """
 
-    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
+    def settle(self, outcome: Outcome, tokens: list[ArticleRef], reply: str) -> None:
         """Report the outcome of offering articles, with the peer's reply."""
 
-    def requeue(self, tokens: list[Token]) -> None:
+    def requeue(self, tokens: list[ArticleRef]) -> None:
         """Give back the articles that were unsent or unanswered when a connection closed."""
 
-    def broke(self, token: Token) -> None:
+    def broke(self, token: ArticleRef) -> None:
         """Report that a connection was lost while `token` was its only article in flight, and so the likely cause."""
 
     def connected(self) -> None:
@@ -107,20 +107,20 @@ class PooledConnection:
         """Whether the connection is established and has no article in flight."""
         return self.is_up and not self._taken
 
-    def take(self, limit: int) -> list[Token]:  # noqa: D102
+    def take(self, limit: int) -> list[ArticleRef]:  # noqa: D102
         if self._pool.disconnects.isolating:
             limit = min(limit, 1 - self._taken)
         tokens = self._source.take(limit) if limit > 0 else []
         self._taken += len(tokens)
         return tokens
 
-    def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:  # noqa: D102
+    def load(self, tokens: Sequence[ArticleRef], on_loaded: OnLoaded) -> Bodies | None:  # noqa: D102
         return self._source.load(tokens, on_loaded)
 
-    def suspect(self, tokens: list[Token]) -> None:  # noqa: D102
+    def suspect(self, tokens: list[ArticleRef]) -> None:  # noqa: D102
         self._source.suspect(tokens)
 
-    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:  # noqa: D102
+    def settle(self, outcome: Outcome, tokens: list[ArticleRef], reply: str) -> None:  # noqa: D102
         if outcome in _VALID_OUTCOMES and not self.has_replied:
             self._pool.first_reply(self)
         self._taken -= len(tokens)
@@ -129,7 +129,7 @@ class PooledConnection:
         self._pool.answered(outcome, len(tokens))
         self._source.settle(outcome, tokens, reply)
 
-    def requeue(self, tokens: list[Token]) -> None:  # noqa: D102
+    def requeue(self, tokens: list[ArticleRef]) -> None:  # noqa: D102
         self._taken -= len(tokens)
         ended_by_us = self.connection.close_requested or self.connection.failed_internally
         if not ended_by_us and self._pool.disconnects.broke(tokens):

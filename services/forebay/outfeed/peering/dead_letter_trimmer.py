@@ -3,9 +3,9 @@
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from forebay.outfeed.peering.backlog import Backlog
+from forebay.outfeed.article_ref import ArticleRef, read_token
+from forebay.outfeed.peering.backlog import PeerBacklog
 from forebay.outfeed.peering.drop_reasons import DISK_FULL, EXPIRED, OVER_ENTRY_LIMIT, OVER_LIMIT, ArticleDropper
-from forebay.outfeed.token import Token, read_token
 from forebay.spill import DeadLetter, Kind
 
 BATCH = 100
@@ -15,7 +15,7 @@ AGE_CHECK_MS = 1000
 class DeadLetterOwner(Protocol):
     """The parts of a peer's feed that `DeadLetterTrimmer` uses to check limits and drop articles."""
 
-    backlog: Backlog
+    backlog: PeerBacklog
 
     @property
     def excess_bytes(self) -> int:
@@ -68,7 +68,7 @@ class DeadLetterTrimmer:
         await self._feed.backlog.spool.discard_dead_letters([letter.id for letter in letters])
         return len(tokens)
 
-    def _token(self, letter: DeadLetter) -> Token | None:
+    def _token(self, letter: DeadLetter) -> ArticleRef | None:
         """Return a reference to the article that the peer would lose if this dead letter were deleted.
 
         Return None if the dead letter is unreadable, the article is also queued or in flight, or the peer no longer

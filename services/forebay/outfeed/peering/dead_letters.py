@@ -5,9 +5,9 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 
 from forebay.common.errors import FieldViolation, InvalidArgumentError, UnavailableError
+from forebay.outfeed.article_ref import ArticleRef, read_token
 from forebay.outfeed.peering.drop_reasons import PURGED
 from forebay.outfeed.peering.peer import Peer
-from forebay.outfeed.token import Token, read_token
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.spill import DeadLetter, SpillError
 
@@ -102,7 +102,7 @@ async def _matching(peer: Peer, selection: DeadLetterFilter) -> AsyncIterator[li
         yield list(filter(selection.matches, letters))
 
 
-async def _replay(peer: Peer, letters: list[tuple[bytes, Token]]) -> int:
+async def _replay(peer: Peer, letters: list[tuple[bytes, ArticleRef]]) -> int:
     await peer.spool.replay([(letter_id, token._replace(tries=0, failures=0).encode()) for letter_id, token in letters])
     # A crash may leave two dead letters for one article, or one for an article that is also queued.
     sizes = {token.seq: token.size for _, token in letters if peer.backlog.lacks(token.seq)}

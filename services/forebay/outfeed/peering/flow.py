@@ -6,10 +6,10 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from forebay.msgstore.damage_log import DamageLog
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.body_cache import BodyCache
 from forebay.outfeed.log.feed_log import FeedLog
 from forebay.outfeed.log.outcome_log import OutcomeLog
-from forebay.outfeed.token import Token
 
 MIN_BURST = 2.0
 """Minimum capacity of the rate limiter's token bucket, in articles.
@@ -124,7 +124,7 @@ class DelayGate:
         """Whether no article may be sent yet, because even the oldest one is within the peer's configured delay."""
         return self._now() < self._due_at
 
-    def held_back(self, tokens: list[Token]) -> list[Token]:
+    def held_back(self, tokens: list[ArticleRef]) -> list[ArticleRef]:
         """Return those of these articles that must still wait for the peer's configured delay."""
         if not self:
             return []

@@ -5,8 +5,8 @@ A compaction may leave the IDs out to save memory, so they are looked up in the 
 
 from collections.abc import Callable
 
+from forebay.outfeed.article_ref import HEADER_BYTES, ArticleRef, decode_all
 from forebay.outfeed.log.feed_log import FeedLog
-from forebay.outfeed.token import HEADER_BYTES, Token, decode_all
 
 OMITTED = b"\0"
 """The byte that stands in for an omitted message ID. A real one begins with `<`."""
@@ -14,7 +14,7 @@ SEQ_BYTES = 8
 
 
 def restore_message_ids(
-    feedlog: FeedLog, peer: int, on_unreadable: Callable[[list[Token]], None], entries: list[bytes]
+    feedlog: FeedLog, peer: int, on_unreadable: Callable[[list[ArticleRef]], None], entries: list[bytes]
 ) -> list[bytes]:
     """Fill in the message IDs that a compaction has left out of Redis entries, using the feed log.
 

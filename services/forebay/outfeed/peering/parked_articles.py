@@ -16,8 +16,8 @@ from heapq import heappop, heappush
 from itertools import islice
 from typing import NamedTuple
 
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.peering.seq_set import SeqSet
-from forebay.outfeed.token import Token
 
 
 class _Batch(NamedTuple):
@@ -38,7 +38,7 @@ class ParkedArticles:
     This object keeps their retry times, in milliseconds since the epoch.
     """
 
-    def __init__(self, read: Callable[[list[int]], list[Token]]) -> None:
+    def __init__(self, read: Callable[[list[int]], list[ArticleRef]]) -> None:
         """Create an empty set. `read` returns the feed log's article references for ascending sequence numbers."""
         self._read = read
         self._seqs = SeqSet()
@@ -61,7 +61,7 @@ class ParkedArticles:
         """The lowest feed log sequence number among these deferred articles, or None if there are none."""
         return next(iter(self._seqs), None)
 
-    def add(self, tokens: Iterable[Token], due: Callable[[int], int]) -> None:
+    def add(self, tokens: Iterable[ArticleRef], due: Callable[[int], int]) -> None:
         """Add deferred articles, and schedule their next attempts.
 
         `due` takes an article's number of attempts so far, and returns the time of its next attempt.
@@ -83,7 +83,7 @@ class ParkedArticles:
         """Return whether an article may be due for its next attempt at this time."""
         return bool(self._batches) and self._batches[0].due <= now
 
-    def take(self, limit: int, now: int | None = None) -> list[Token]:
+    def take(self, limit: int, now: int | None = None) -> list[ArticleRef]:
         """Remove and return up to `limit` deferred articles, choosing those whose retry is due first.
 
         With `now`, only articles that are already due are returned.
@@ -101,7 +101,7 @@ class ParkedArticles:
         tokens = self._read(sorted(taken))
         return [token._replace(tries=taken[token.seq].tries, failures=taken[token.seq].failures) for token in tokens]
 
-    def take_oldest(self, limit: int, choose: Callable[[list[Token]], int]) -> list[Token]:
+    def take_oldest(self, limit: int, choose: Callable[[list[ArticleRef]], int]) -> list[ArticleRef]:
         """Remove and return some of the oldest deferred articles that wait in the feed log.
 
         `choose` receives up to `limit` articles, oldest first. It returns how many of them to remove.

@@ -6,7 +6,8 @@ from functools import partial
 
 from forebay.common.backoff import BackoffSettings
 from forebay.common.clock import Clock
-from forebay.outfeed.peering.backlog import Backlog
+from forebay.outfeed.article_ref import HEADER_BYTES
+from forebay.outfeed.peering.backlog import PeerBacklog
 from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.flow import PeerContext
 from forebay.outfeed.peering.loss_reporter import LossReporter
@@ -16,7 +17,6 @@ from forebay.outfeed.peering.peer_queue import PeerQueue
 from forebay.outfeed.peering.peerfeed import Peerfeed
 from forebay.outfeed.peering.poison import PoisonDetector
 from forebay.outfeed.peering.spool_supervisor import SpoolSupervisor
-from forebay.outfeed.token import HEADER_BYTES
 from forebay.runtime.tasks import Supervisor
 from forebay.spill import EntryLayout, Spill, SpillError, SpillFullError
 
@@ -45,7 +45,7 @@ class Peer:
         self.spool = spill.spool(options.data_id, options.spool)
         restore = partial(restore_message_ids, context.feedlog, number, self.feed.settler.drop_unreadable)
         self.spool.layout = EntryLayout(HEADER_BYTES, restore)
-        self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, options.deferral, context.now)
+        self.backlog = self.feed.backlog = PeerBacklog(self.feed, self.spool, options.deferral, context.now)
         self.supervisor = SpoolSupervisor(self.feed, self.backlog, context.feedlog)
         self.losses = LossReporter(options.name, self.feed.counters, clock.monotonic)
         self.paused_by_call = False

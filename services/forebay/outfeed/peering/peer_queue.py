@@ -3,7 +3,7 @@
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 
-from forebay.outfeed.token import Token
+from forebay.outfeed.article_ref import ArticleRef
 
 
 class PeerQueue:
@@ -18,9 +18,9 @@ class PeerQueue:
 
     def __init__(self, size: int, spill_fraction: float) -> None:
         self.size = size
-        self.fresh: deque[Token] = deque()
-        self.spilling: deque[Token] = deque()
-        self.resent: deque[Token] = deque()
+        self.fresh: deque[ArticleRef] = deque()
+        self.spilling: deque[ArticleRef] = deque()
+        self.resent: deque[ArticleRef] = deque()
         self.spill_fraction = spill_fraction
 
     def __len__(self) -> int:
@@ -36,7 +36,7 @@ class PeerQueue:
         """Whether the queue should be refilled."""
         return len(self.fresh) + len(self.resent) <= self.size // 4
 
-    def push(self, tokens: Iterable[Token]) -> None:
+    def push(self, tokens: Iterable[ArticleRef]) -> None:
         """Append new articles to the memory queue.
 
         If it overflows, its oldest articles move to `spilling`, where they wait to be written to Redis.
@@ -45,7 +45,7 @@ class PeerQueue:
         while len(self.fresh) > self.size:
             self._overflow(max(1, int(self.size * self.spill_fraction)))
 
-    def take(self, limit: int, *, spilling_too: bool = False, resent_first: bool = False) -> list[Token]:
+    def take(self, limit: int, *, spilling_too: bool = False, resent_first: bool = False) -> list[ArticleRef]:
         """Remove and return up to `limit` articles to send to the peer.
 
         By default, new articles are returned before those that were read back from Redis. `resent_first` reverses that
@@ -57,7 +57,7 @@ class PeerQueue:
         first, second = (self.resent, self.fresh) if resent_first else (self.fresh, self.resent)
         return pop(first, limit) or pop(second, limit)
 
-    def put_back(self, fresh: Iterable[Token], resent: Iterable[Token]) -> None:
+    def put_back(self, fresh: Iterable[ArticleRef], resent: Iterable[ArticleRef]) -> None:
         """Put articles back at the head of the queue, because the peer did not answer them.
 
         `fresh` lists the articles that were read from the feed log, and `resent` lists those that were read from Redis.
@@ -70,7 +70,7 @@ class PeerQueue:
         self.spilling.extend(self.fresh)
         self.fresh.clear()
 
-    def take_spilling(self, limit: int) -> list[Token]:
+    def take_spilling(self, limit: int) -> list[ArticleRef]:
         """Pop the next batch of articles to write to the backlog in Redis."""
         return pop(self.spilling, limit)
 

@@ -17,6 +17,7 @@ from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from forebay.outfeed.article_ref import ArticleRef, total_size
 from forebay.outfeed.log.checkpoint import Checkpoint
 from forebay.outfeed.peering.drop_reasons import EXPIRED, WITHDRAWN
 from forebay.outfeed.peering.flow import DelayGate, FlowSettings, PeerContext, RateLimiter
@@ -29,11 +30,10 @@ from forebay.outfeed.peering.trimmer import BacklogTrimmer
 from forebay.outfeed.peering.withdrawals import Withdrawals
 from forebay.outfeed.sending.feed import Bodies, OnLoaded, Outcome
 from forebay.outfeed.sending.head_feed import without_bodies
-from forebay.outfeed.token import Token, total_size
 from forebay.spill import Dropped
 
 if TYPE_CHECKING:
-    from forebay.outfeed.peering.backlog import Backlog
+    from forebay.outfeed.peering.backlog import PeerBacklog
     from forebay.outfeed.peering.connection_pool import ConnectionPool
 
 CATCH_UP_BATCH = 1000
@@ -76,7 +76,7 @@ class Peerfeed:
         self.withdrawals = Withdrawals(self)
         self.parked = ParkedArticles(partial(context.feedlog.read_each, number))
         self.pool: ConnectionPool
-        self.backlog: Backlog
+        self.backlog: PeerBacklog
         self.cursor = context.feedlog.checkpoint(number) + 1
         """The sequence number at which to continue reading the feed log when the peer has to catch up."""
         self.live = False
@@ -151,7 +151,7 @@ class Peerfeed:
 
     # From the masterfeed and the feed log
 
-    def offer(self, tokens: list[Token]) -> None:
+    def offer(self, tokens: list[ArticleRef]) -> None:
         """Receive newly logged articles that are routed to this peer."""
         self.counters.offer(len(tokens), total_size(tokens))
         if self.live and not self.queue.overflowing:
@@ -186,7 +186,7 @@ class Peerfeed:
             self.queue.fresh.extend(tokens)
             self.pool.wake()
 
-    def unpark(self, limit: int, now: int | None = None) -> list[Token]:
+    def unpark(self, limit: int, now: int | None = None) -> list[ArticleRef]:
         """Read up to `limit` deferred articles back from the feed log.
 
         They were left there because Redis could not store them. If `now` is given, read only articles whose retry is
@@ -227,7 +227,7 @@ class Peerfeed:
             return True
         return self.backlog.writable and not self.queue.overflowing
 
-    def _dispatch(self, tokens: list[Token]) -> None:
+    def _dispatch(self, tokens: list[ArticleRef]) -> None:
         self._window.add([token.seq for token in tokens])
         self.cursor = tokens[-1].seq + 1
         spilling = len(self.queue.spilling)
@@ -276,7 +276,7 @@ class Peerfeed:
         tokens = [] if first is None else self._log.read_each(self.number, [first])
         return tokens[0].arrival if tokens else None
 
-    def undispatched(self, limit: int) -> list[Token]:
+    def undispatched(self, limit: int) -> list[ArticleRef]:
         """Return up to `limit` of the peer's oldest articles that are in the feed log but not yet queued."""
         fan_out_head, position = self._context.fan_out.head, self.cursor
         while not self.live and position < fan_out_head:
@@ -285,7 +285,7 @@ class Peerfeed:
                 return tokens
         return []
 
-    def spilled(self, limit: int) -> list[Token]:
+    def spilled(self, limit: int) -> list[ArticleRef]:
         """Return up to `limit` of the oldest articles in the peer's Redis backlog that are not also in memory.
 
         They are looked up in the feed log, so this works while Redis is unavailable.
@@ -371,7 +371,7 @@ class Peerfeed:
         """
         self._spilled = seqs
 
-    def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
+    def dropped(self, dropped: Dropped, tokens: list[ArticleRef]) -> None:
         """Count articles as dropped for this peer, because their Redis entries were dropped.
 
         `dropped` gives the cause: a size limit, an age limit or a compaction. `tokens` must not include articles that
@@ -408,7 +408,7 @@ class Peerfeed:
 
     # The `ArticleSource` protocol
 
-    def take(self, limit: int) -> list[Token]:
+    def take(self, limit: int) -> list[ArticleRef]:
         """Remove and return up to `limit` articles for a connection to send.
 
         The list is empty while deferred articles or dead letters pile up faster than Redis can store them.
@@ -423,7 +423,7 @@ class Peerfeed:
                 self._behind.set()
         return tokens
 
-    def _take_queued(self, limit: int) -> list[Token]:
+    def _take_queued(self, limit: int) -> list[ArticleRef]:
         limit = min(limit, self._rate_limiter.available(self._context.now()))
         spilling_too = not (self.backlog.writable or self._has_older_in_backlog())
         # Articles from a dropped connection go first: one of them may be the cause.
@@ -443,7 +443,7 @@ class Peerfeed:
         has_readable = self.backlog.is_draining and self.backlog.has_unread
         return self._flow.backlog_first and (has_readable or bool(self.queue.resent))
 
-    def _without_withdrawn(self, tokens: list[Token]) -> list[Token]:
+    def _without_withdrawn(self, tokens: list[ArticleRef]) -> list[ArticleRef]:
         """Drop the articles that were cancelled through the Withdraw RPC, and return the remaining ones.
 
         This is checked before sending, because a cancelled article may have been requeued since the queue was last
@@ -456,7 +456,7 @@ class Peerfeed:
             self.settler.discard(withdrawn, WITHDRAWN)
         return others
 
-    def _without_expired(self, tokens: list[Token]) -> list[Token]:
+    def _without_expired(self, tokens: list[ArticleRef]) -> list[ArticleRef]:
         """Drop the articles that are older than the peer's age limit, and return the others.
 
         The age limit on the Redis backlog is not enough, because it counts from when an entry was last written, and not
@@ -469,7 +469,7 @@ class Peerfeed:
             self.settler.discard(expired, EXPIRED)
         return [token for token in tokens if token.arrival >= earliest]
 
-    def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
+    def load(self, tokens: Sequence[ArticleRef], on_loaded: OnLoaded) -> Bodies | None:
         """Return the data to send for these articles, or None if it must first be read from disk.
 
         In that case, `on_loaded` receives the data later.
@@ -479,24 +479,24 @@ class Peerfeed:
         )
         return loaded and self._to_send(tokens, loaded)
 
-    def _to_send(self, tokens: Sequence[Token], bodies: Bodies) -> Bodies:
+    def _to_send(self, tokens: Sequence[ArticleRef], bodies: Bodies) -> Bodies:
         if self.withdrawals:
             bodies = self.withdrawals.withhold(tokens, bodies)
         return without_bodies(bodies) if self._flow.headers_only else bodies
 
-    def suspect(self, tokens: list[Token]) -> None:
+    def suspect(self, tokens: list[ArticleRef]) -> None:
         """Mark articles as possible poison messages, because they failed while other articles succeeded."""
         self.settler.poison.suspect(tokens)
 
-    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
+    def settle(self, outcome: Outcome, tokens: list[ArticleRef], reply: str) -> None:
         """Apply the peer's reply to some articles."""
         self.settler.settle(outcome, tokens, reply)
 
-    def broke(self, token: Token) -> None:
+    def broke(self, token: ArticleRef) -> None:
         """Handle an article that made the peer drop the connection."""
         self.settler.broke(token)
 
-    def requeue(self, tokens: list[Token]) -> None:
+    def requeue(self, tokens: list[ArticleRef]) -> None:
         """Return a closed connection's unanswered articles to the queue."""
         self.counters.requeue(len(tokens))
         fresh, resent = self.backlog.by_origin(tokens)

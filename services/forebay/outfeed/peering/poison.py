@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from itertools import islice
 
-from forebay.outfeed.token import MAX_TRIES, Token
+from forebay.outfeed.article_ref import MAX_TRIES, ArticleRef
 
 MAX_CONSECUTIVE_FAILURES = 20
 """Number of articles that must fail in a row before the peer itself is considered to be failing.
@@ -55,7 +55,7 @@ class PoisonDetector:
         `MAX_CONSECUTIVE_FAILURES` items.
         """
         self._suspects: set[int] = set()
-        self._breakers: list[Token] = []
+        self._breakers: list[ArticleRef] = []
         """The articles that may have caused a disconnect since the peer's last valid reply.
 
         If the peer then sends a valid reply, it evidently works, so these articles become suspected poison messages.
@@ -74,7 +74,7 @@ class PoisonDetector:
             self.suspect(self._breakers)
             self._breakers = []
 
-    def suspect(self, tokens: list[Token]) -> None:
+    def suspect(self, tokens: list[ArticleRef]) -> None:
         """Mark articles as suspected poison messages, because they failed while others succeeded.
 
         This may be called just before or just after `failed` for the same articles.
@@ -84,7 +84,7 @@ class PoisonDetector:
         self._suspects.update(token.seq for token in tokens)
         self._streak = [seq for seq in self._streak if seq not in self._suspects]
 
-    def failed(self, tokens: list[Token]) -> tuple[list[Token], list[Token]]:
+    def failed(self, tokens: list[ArticleRef]) -> tuple[list[ArticleRef], list[ArticleRef]]:
         """Split failed articles into those to retry and those to dead-letter."""
         streak = [token.seq for token in tokens if token.seq not in self._suspects]
         self._streak += streak[: MAX_CONSECUTIVE_FAILURES - len(self._streak)]
@@ -94,7 +94,7 @@ class PoisonDetector:
         self._suspects.difference_update(token.seq for token in dead_letters)
         return retry, dead_letters
 
-    def broke(self, tokens: list[Token]) -> tuple[list[Token], list[Token]]:
+    def broke(self, tokens: list[ArticleRef]) -> tuple[list[ArticleRef], list[ArticleRef]]:
         """Handle a disconnect with these articles in flight, and return (to retry, to dead-letter).
 
         The disconnect counts as a failed attempt for each article if all of them are already suspected poison messages,
@@ -109,7 +109,7 @@ class PoisonDetector:
             self._breakers += tokens[:remaining]
         return _count_failure(tokens, self.limits.failures) if counts else (tokens, [])
 
-    def deferred(self, tokens: list[Token], now: int) -> tuple[list[Token], list[Token]]:
+    def deferred(self, tokens: list[ArticleRef], now: int) -> tuple[list[ArticleRef], list[ArticleRef]]:
         """Split deferred articles into those to retry and those to dead-letter. `now` is in epoch milliseconds."""
         self.good_answer()
         retry, dead_letters = _count_deferral(tokens, self.limits.deferrals)
@@ -120,17 +120,17 @@ class PoisonDetector:
         return [token for token in retry if token.arrival >= earliest], dead_letters + old
 
 
-def _count_failure(tokens: list[Token], limit: int) -> tuple[list[Token], list[Token]]:
+def _count_failure(tokens: list[ArticleRef], limit: int) -> tuple[list[ArticleRef], list[ArticleRef]]:
     tried = [token.failed() for token in tokens]
     return [token for token in tried if token.failures < limit], [token for token in tried if token.failures >= limit]
 
 
-def _count_deferral(tokens: list[Token], limit: int | None) -> tuple[list[Token], list[Token]]:
+def _count_deferral(tokens: list[ArticleRef], limit: int | None) -> tuple[list[ArticleRef], list[ArticleRef]]:
     tried = [token.deferred() for token in tokens]
     if limit is None:
         return tried, []
-    retry: list[Token] = []
-    dead_letters: list[Token] = []
+    retry: list[ArticleRef] = []
+    dead_letters: list[ArticleRef] = []
     for token in tried:
         # A stored count ends at `MAX_TRIES`, so a higher sum would never be reached.
         (retry if token.tries < min(limit + token.failures, MAX_TRIES) else dead_letters).append(token)
@@ -158,14 +158,14 @@ class DisconnectTracker:
         """Whether each connection may have only one article in flight, to find the one causing disconnects."""
         return self._left > 0
 
-    def answered(self, tokens: list[Token]) -> None:
+    def answered(self, tokens: list[ArticleRef]) -> None:
         """Record that the peer has answered these articles, so they are no longer suspected of causing disconnects."""
         self._left = max(0, self._left - len(tokens))
         if self._counts:
             for token in tokens:
                 self._counts.pop(token.seq, None)
 
-    def broke(self, tokens: list[Token]) -> bool:
+    def broke(self, tokens: list[ArticleRef]) -> bool:
         """Record that a connection broke while these articles were in flight.
 
         Return True if that reveals the cause: articles were being sent one at a time, and only one was in flight.

@@ -5,12 +5,12 @@ That can happen after the directory was restored from a backup.
 
 from collections.abc import Iterable
 
-from forebay.feed_log.log_segment import SEGMENT_BITS
+from forebay.feed_log_format.log_segment import SEGMENT_BITS
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.log.feed_log import FeedLog
-from forebay.outfeed.token import Token
 
 
-def foreign_seqs(feedlog: FeedLog, peer: int, tokens: Iterable[Token]) -> set[int]:
+def foreign_seqs(feedlog: FeedLog, peer: int, tokens: Iterable[ArticleRef]) -> set[int]:
     """Return the sequence numbers of those articles from Redis that do not match this feed log.
 
     After the data directory is restored from a backup, the log reuses sequence numbers that Redis may still hold. Such

@@ -5,7 +5,7 @@ The ID is needed to acknowledge the entry once the article is finished.
 
 from collections.abc import Iterable, Sequence
 
-from forebay.outfeed.token import Token
+from forebay.outfeed.article_ref import ArticleRef
 
 
 class ResendIndex:
@@ -44,7 +44,7 @@ class ResendIndex:
         """Return whether an article is now kept elsewhere, so its entry in the stream being read is obsolete."""
         return seq in self._moved
 
-    def by_origin(self, tokens: Sequence[Token]) -> tuple[list[Token], list[Token]]:
+    def by_origin(self, tokens: Sequence[ArticleRef]) -> tuple[list[ArticleRef], list[ArticleRef]]:
         """Split articles into two lists: those with no known Redis stream entry, and those read from Redis."""
         if not self._ids:
             return list(tokens), []
@@ -85,7 +85,7 @@ class ResendIndex:
         """
         return self._ids.pop(seq, b"")
 
-    def finish(self, tokens: list[Token]) -> tuple[list[Token], list[bytes]]:
+    def finish(self, tokens: list[ArticleRef]) -> tuple[list[ArticleRef], list[bytes]]:
         """Forget the Redis entry IDs of articles that need no further attempt at sending.
 
         Return the articles that had no entry ID, and the IDs that were found, which the caller must acknowledge.

@@ -13,7 +13,8 @@ from typing import Protocol
 
 import structlog
 
-from forebay.outfeed.peering.backlog import Backlog
+from forebay.outfeed.article_ref import ArticleRef, total_size
+from forebay.outfeed.peering.backlog import PeerBacklog
 from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.drop_reasons import EXPIRED, WITHDRAWN
 from forebay.outfeed.peering.flow import PeerContext
@@ -23,7 +24,6 @@ from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.peering.reply_counter import ReplyCounter
 from forebay.outfeed.peering.withdrawals import Withdrawals
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.token import Token, total_size
 from forebay.spill import Kind
 
 DISCONNECT_REASON = "the connection broke at this article"
@@ -38,7 +38,7 @@ class SettledFeed(Protocol):
     name: str
     number: int
     counters: PeerCounters
-    backlog: Backlog
+    backlog: PeerBacklog
     pool: ConnectionPool
     withdrawals: Withdrawals
 
@@ -64,7 +64,7 @@ class Settler:
         self._counters = feed.counters
         self._context = context
         self._log = context.feedlog
-        self._handlers: dict[Outcome, Callable[[list[Token], str], None]] = {
+        self._handlers: dict[Outcome, Callable[[list[ArticleRef], str], None]] = {
             Outcome.ACCEPTED: self._accepted,
             Outcome.REFUSED: self._refused,
             Outcome.REJECTED: self._rejected,
@@ -73,7 +73,7 @@ class Settler:
             Outcome.MISSING: self._missing,
         }
 
-    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
+    def settle(self, outcome: Outcome, tokens: list[ArticleRef], reply: str) -> None:
         """Apply an outcome to the counters, the backlog, the feed log and the outcome log."""
         if outcome is Outcome.MISSING and self._feed.withdrawals:
             tokens = self._without_withheld(tokens)
@@ -85,7 +85,7 @@ class Settler:
             self._counters.answers[reply[:3]] += len(tokens)
         self._context.outcomes.add(self._name, outcome.value, reply, tokens)
 
-    def _without_withheld(self, tokens: list[Token]) -> list[Token]:
+    def _without_withheld(self, tokens: list[ArticleRef]) -> list[ArticleRef]:
         """Drop the articles that were cancelled through the Withdraw RPC, and return the other articles.
 
         `tokens` lists articles that were not sent because they had no body. A cancelled article's body is left out on
@@ -98,7 +98,7 @@ class Settler:
             self._finish(withheld)
         return others
 
-    def discard(self, tokens: list[Token], reason: str, kind: Kind = Kind.BACKLOG) -> None:
+    def discard(self, tokens: list[ArticleRef], reason: str, kind: Kind = Kind.BACKLOG) -> None:
         """Give up on articles without sending them, and count them as dropped.
 
         The articles must already be out of the memory queue, or wait only in the feed log. `kind` says which counter
@@ -107,7 +107,7 @@ class Settler:
         self.count_dropped(kind, tokens, reason)
         self._finish(tokens)
 
-    def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
+    def drop_spilled(self, kind: Kind, tokens: list[ArticleRef], reason: str) -> None:
         """Give up on sending articles from the peer's Redis streams, and count them as dropped for `reason`.
 
         `kind` says which kind of stream they came from, such as the backlog or the deferred queue.
@@ -116,7 +116,7 @@ class Settler:
         if tokens := self._log.release(self._number, [token for token in tokens if token.seq not in foreign]):
             self.count_dropped(kind, tokens, reason)
 
-    def drop_unreadable(self, tokens: list[Token]) -> None:
+    def drop_unreadable(self, tokens: list[ArticleRef]) -> None:
         """Drop articles that cannot be sent because their message IDs are lost.
 
         A compaction removed the IDs from the Redis entries, and the feed log records that also hold them are damaged.
@@ -128,7 +128,7 @@ class Settler:
         self._feed.backlog.needs_audit = True
         log.error("feed log records are damaged; dropping the articles", peer=self._name, articles=len(lost))
 
-    def count_dropped(self, kind: Kind, tokens: list[Token], reason: str) -> None:
+    def count_dropped(self, kind: Kind, tokens: list[ArticleRef], reason: str) -> None:
         """Update the peer's counters and the outcome log for articles that were dropped or have expired.
 
         `kind` is the state that the articles were in until now: queued (BACKLOG), deferred or dead-lettered.
@@ -143,15 +143,15 @@ class Settler:
             self._counters.drop(len(tokens), reason)
         self._context.outcomes.add(self._name, "expired" if reason == EXPIRED else "dropped", reason, tokens)
 
-    def _accepted(self, tokens: list[Token], reply: str) -> None:
+    def _accepted(self, tokens: list[ArticleRef], reply: str) -> None:
         self._counters.accept(len(tokens), total_size(tokens))
         self._answered(tokens)
 
-    def _refused(self, tokens: list[Token], reply: str) -> None:
+    def _refused(self, tokens: list[ArticleRef], reply: str) -> None:
         self._counters.refuse(len(tokens), total_size(tokens))
         self._answered(tokens)
 
-    def _rejected(self, tokens: list[Token], reply: str) -> None:
+    def _rejected(self, tokens: list[ArticleRef], reply: str) -> None:
         self._counters.reject(len(tokens), total_size(tokens))
         if reply.startswith("431"):
             log.warning(
@@ -162,17 +162,17 @@ class Settler:
             )
         self._answered(tokens)
 
-    def _answered(self, tokens: list[Token]) -> None:
+    def _answered(self, tokens: list[ArticleRef]) -> None:
         self.poison.good_answer()
         self._finish(tokens)
 
-    def _finish(self, tokens: list[Token]) -> None:
+    def _finish(self, tokens: list[ArticleRef]) -> None:
         if self._feed.withdrawals:
             self._feed.withdrawals.forget(tokens)
         self._feed.mark_handed_off([token.seq for token in self._feed.backlog.finish(tokens)])
         self._log.release(self._number, tokens)
 
-    def _missing(self, tokens: list[Token], reply: str) -> None:
+    def _missing(self, tokens: list[ArticleRef], reply: str) -> None:
         self._context.damage.add(self._name, messages=len(tokens))
         self._counters.lose(len(tokens), "missing")
         names = [token.message_id.decode("ascii", "replace") for token in tokens[:10]]
@@ -181,19 +181,19 @@ class Settler:
         )
         self._finish(tokens)
 
-    def _deferred(self, tokens: list[Token], reply: str) -> None:
+    def _deferred(self, tokens: list[ArticleRef], reply: str) -> None:
         retry, dead_letters = self.poison.deferred(tokens, self._context.now())
         self._defer(retry)
         self._dead_letter(dead_letters, reply)
 
-    def _failed(self, tokens: list[Token], reply: str) -> None:
+    def _failed(self, tokens: list[ArticleRef], reply: str) -> None:
         retry, dead_letters = self.poison.failed(tokens)
         self._defer(retry)
         self._dead_letter(dead_letters, reply)
         if self.poison.peer_is_failing:
             self._feed.pool.fail(f"the peer replies only with errors: {reply}")
 
-    def broke(self, token: Token) -> None:
+    def broke(self, token: ArticleRef) -> None:
         """Defer or dead-letter an article that made the peer drop the connection, so that others can proceed."""
         self.replies.add(Outcome.FAILED, DISCONNECT_REASON, 1)
         self._context.outcomes.add(self._name, Outcome.FAILED.value, DISCONNECT_REASON, [token])
@@ -201,7 +201,7 @@ class Settler:
         self._defer(retry)
         self._dead_letter(dead_letters, DISCONNECT_REASON)
 
-    def _dead_letter(self, tokens: list[Token], reply: str) -> None:
+    def _dead_letter(self, tokens: list[ArticleRef], reply: str) -> None:
         if tokens and not self._feed.backlog.takes_dead_letters:
             self._defer(tokens)  # They keep their tries, so their next failure ends here again.
         elif tokens:
@@ -210,6 +210,6 @@ class Settler:
             self._feed.backlog.dead_letter(tokens, reply)
             self._context.outcomes.add(self._name, "dead-lettered", reply, tokens)
 
-    def _defer(self, tokens: list[Token]) -> None:
+    def _defer(self, tokens: list[ArticleRef]) -> None:
         self._counters.defer(len(tokens), total_size(tokens))
         self._feed.backlog.defer(tokens)

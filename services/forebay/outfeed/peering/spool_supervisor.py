@@ -19,12 +19,12 @@ from typing import Protocol
 
 import structlog
 
+from forebay.outfeed.article_ref import ArticleRef, read_token
 from forebay.outfeed.log.feed_log import FeedLog
-from forebay.outfeed.peering.backlog import Backlog
+from forebay.outfeed.peering.backlog import PeerBacklog
 from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.peering.seq_set import SeqSet
-from forebay.outfeed.token import Token, read_token
 from forebay.spill import (
     Entry,
     Kind,
@@ -97,7 +97,7 @@ class SpoolInventory:
         self._deferred = array("Q")
         self._owner = owner
 
-    def add(self, kind: Kind, entries: Sequence[Entry]) -> list[Token]:
+    def add(self, kind: Kind, entries: Sequence[Entry]) -> list[ArticleRef]:
         """Record entries that the scan of a peer's Redis streams has found, and return their article references.
 
         `kind` is the kind of stream that they were in, such as backlog or dead letters.
@@ -147,7 +147,7 @@ class SpoolInventory:
         return sum(map(self._lacks, self._deferred))
 
 
-def _token(kind: Kind, entry: Entry) -> Token | None:
+def _token(kind: Kind, entry: Entry) -> ArticleRef | None:
     return read_token(decode_letter(*entry).data if kind is Kind.DEAD else entry.data)
 
 
@@ -158,7 +158,7 @@ class SpoolSupervisor:
     again.
     """
 
-    def __init__(self, owner: SpoolOwner, backlog: Backlog, feedlog: FeedLog) -> None:
+    def __init__(self, owner: SpoolOwner, backlog: PeerBacklog, feedlog: FeedLog) -> None:
         self.audited = False
         """Whether the peer's entries in Redis were checked against the feed log, and lost ones restored."""
         self._owner = owner

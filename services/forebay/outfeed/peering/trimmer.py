@@ -10,11 +10,11 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Protocol
 
+from forebay.outfeed.article_ref import ArticleRef, read_token
 from forebay.outfeed.peering.dead_letter_trimmer import DeadLetterOwner, DeadLetterTrimmer
 from forebay.outfeed.peering.drop_reasons import DISK_FULL, OVER_LIMIT
 from forebay.outfeed.peering.parked_articles import ParkedArticles
 from forebay.outfeed.peering.peer_queue import PeerQueue, pop
-from forebay.outfeed.token import Token, read_token
 from forebay.spill import Kind
 
 FIRST_BATCH, MAX_BATCH = 16, 1000
@@ -32,13 +32,13 @@ class TrimmedFeed(DeadLetterOwner, Protocol):
     queue: PeerQueue
     parked: ParkedArticles
 
-    def spilled(self, limit: int) -> list[Token]:
+    def spilled(self, limit: int) -> list[ArticleRef]:
         """Return up to `limit` of the oldest articles in the peer's Redis backlog that are not also in memory.
 
         They are looked up in the feed log, so this works while Redis is unavailable.
         """
 
-    def undispatched(self, limit: int) -> list[Token]:
+    def undispatched(self, limit: int) -> list[ArticleRef]:
         """Return up to `limit` of the peer's oldest articles that are in the feed log but not yet queued."""
 
 
@@ -147,7 +147,7 @@ class BacklogTrimmer:
         if tokens := self._feed.backlog.take_unwritten(kind, self._count):
             self._feed.settler.discard(tokens, self._reason, kind)
 
-    def _trim_queue(self, queue: deque[Token]) -> None:
+    def _trim_queue(self, queue: deque[ArticleRef]) -> None:
         if count := self._count(queue):
             self._feed.settler.discard(pop(queue, count), self._reason)
 
@@ -156,7 +156,7 @@ class BacklogTrimmer:
         lacks = self._feed.backlog.lacks
         return self._count(token if token and lacks(token.seq) else None for token in map(read_token, entries))
 
-    def _count(self, tokens: Iterable[Token | None]) -> int:
+    def _count(self, tokens: Iterable[ArticleRef | None]) -> int:
         """Return how many articles at the start of `tokens` must be dropped.
 
         That is enough to meet the peer's size limit, and includes all articles before `cutoff`, which are dropped to

@@ -15,13 +15,13 @@ from collections import deque
 from collections.abc import Iterable
 from typing import Protocol
 
-from forebay.outfeed.peering.backlog import Backlog
+from forebay.outfeed.article_ref import ArticleRef, read_token
+from forebay.outfeed.peering.backlog import PeerBacklog
 from forebay.outfeed.peering.drop_reasons import WITHDRAWN, ArticleDropper
 from forebay.outfeed.peering.parked_articles import ParkedArticles
 from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.peer_queue import PeerQueue, extract
 from forebay.outfeed.sending.feed import Bodies
-from forebay.outfeed.token import Token, read_token
 from forebay.spill import Kind
 
 PAGE = 1000
@@ -30,7 +30,7 @@ PAGE = 1000
 class WithdrawalOwner(Protocol):
     """The parts of a peer's feed that `Withdrawals` uses to find and drop cancelled articles."""
 
-    backlog: Backlog
+    backlog: PeerBacklog
     counters: PeerCounters
     parked: ParkedArticles
     queue: PeerQueue
@@ -48,8 +48,8 @@ class Withdrawals:
 
     def __init__(self, feed: WithdrawalOwner) -> None:
         self._feed = feed
-        self._unfound: dict[int, Token] = {}
-        self._maybe_dead: dict[int, Token] = {}
+        self._unfound: dict[int, ArticleRef] = {}
+        self._maybe_dead: dict[int, ArticleRef] = {}
         """Cancelled articles that must still be looked for among the peer's dead letters, by sequence number.
 
         They were not found in memory.
@@ -59,24 +59,24 @@ class Withdrawals:
     def __bool__(self) -> bool:
         return bool(self._unfound)
 
-    def add(self, tokens: Iterable[Token]) -> None:
+    def add(self, tokens: Iterable[ArticleRef]) -> None:
         """Remember articles that were just cancelled through the Withdraw RPC.
 
         Call `settle` afterward to remove them from the peer's queues.
         """
         self._unfound.update((token.seq, token) for token in tokens)
 
-    def forget(self, tokens: Iterable[Token]) -> None:
+    def forget(self, tokens: Iterable[ArticleRef]) -> None:
         """Remove these articles from the set of cancelled articles that the peer still has to find and count."""
         for token in tokens:
             self._unfound.pop(token.seq, None)
 
-    def split(self, tokens: list[Token]) -> tuple[list[Token], list[Token]]:
+    def split(self, tokens: list[ArticleRef]) -> tuple[list[ArticleRef], list[ArticleRef]]:
         """Split articles into those that a Withdraw call has cancelled and those that are still to be sent."""
         withdrawn = [token for token in tokens if token.seq in self._unfound]
         return withdrawn, [token for token in tokens if token.seq not in self._unfound]
 
-    def withhold(self, tokens: Iterable[Token], bodies: Bodies) -> Bodies:
+    def withhold(self, tokens: Iterable[ArticleRef], bodies: Bodies) -> Bodies:
         """Replace the body of each article that a Withdraw call has cancelled with None, so it is not sent.
 
         `bodies` and the result are in the same order as `tokens`.
@@ -105,10 +105,10 @@ class Withdrawals:
         elif stored:
             feed.settler.count_dropped(Kind.BACKLOG, stored, WITHDRAWN)
 
-    def _extract(self, queue: deque[Token]) -> list[Token]:
+    def _extract(self, queue: deque[ArticleRef]) -> list[ArticleRef]:
         return extract(queue, lambda token: token.seq in self._unfound)
 
-    def _discard(self, kind: Kind, tokens: list[Token]) -> None:
+    def _discard(self, kind: Kind, tokens: list[ArticleRef]) -> None:
         if tokens:
             self._feed.settler.discard(tokens, WITHDRAWN, kind)
 

@@ -5,8 +5,8 @@ from enum import Enum
 from typing import Protocol
 
 from forebay.msgstore.disk import Buffer
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.sending.close_reason import CloseReason
-from forebay.outfeed.token import Token
 
 Bodies = Sequence[Buffer | None]
 OnLoaded = Callable[[Bodies | Exception], None]
@@ -52,13 +52,13 @@ class Feed(Protocol):
     returns exactly once, through either `settle` or `requeue`.
     """
 
-    def take(self, limit: int) -> list[Token]:
+    def take(self, limit: int) -> list[ArticleRef]:
         """Return up to `limit` articles to offer next, in order.
 
         If there are none, the feed calls `FeedConnection.wake` when more arrive.
         """
 
-    def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
+    def load(self, tokens: Sequence[ArticleRef], on_loaded: OnLoaded) -> Bodies | None:
         """Return the bodies of these articles in order and in NNTP wire form, with None for a missing body.
 
         If some bodies must be read from disk, return None instead of a list. `on_loaded` is then called once on the
@@ -66,17 +66,17 @@ class Feed(Protocol):
         but keeps sending CHECK commands.
         """
 
-    def suspect(self, tokens: list[Token]) -> None:
+    def suspect(self, tokens: list[ArticleRef]) -> None:
         """Report articles that failed while others succeeded, which suggests that the articles are at fault.
 
         The connection also reports each of them to `settle` as FAILED, either earlier or in the same event loop
         iteration.
         """
 
-    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
+    def settle(self, outcome: Outcome, tokens: list[ArticleRef], reply: str) -> None:
         """Report an outcome. `reply` is the peer's reply without the message ID, such as `439 Duplicate`."""
 
-    def requeue(self, tokens: list[Token]) -> None:
+    def requeue(self, tokens: list[ArticleRef]) -> None:
         """Give back the articles that were unsent or unanswered when the connection closed, in their original order."""
 
     def up(self, connection: FeedConnection) -> None:

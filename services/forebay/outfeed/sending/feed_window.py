@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 import structlog
 
 from forebay.msgstore.disk import Buffer
+from forebay.outfeed.article_ref import ArticleRef
+from forebay.outfeed.sending.article_run import ArticleRun, SentRun, flatten_tokens, in_order, pop_bytes, remove_missing
 from forebay.outfeed.sending.commands import checks, replies, takethises
 from forebay.outfeed.sending.feed import Bodies, Feed, Outcome
 from forebay.outfeed.sending.no_check import NoCheckFilter
 from forebay.outfeed.sending.replies import MESSAGE_ID_CODES, TOO_LONG, Command, ReplyBuffer, split
 from forebay.outfeed.sending.reply_classifier import IsolatedFailureDetector, ReplyClassifier
-from forebay.outfeed.sending.token_run import SentRun, TokenRun, flatten_tokens, in_order, pop_bytes, remove_missing
-from forebay.outfeed.token import Token
 
 if TYPE_CHECKING:
     from forebay.outfeed.sending.close_reason import CloseReason
@@ -55,8 +55,8 @@ class FeedWindow:
         self._ready = ready
         self._rank = 0
         self._recv_queue: deque[SentRun] = deque()
-        self._send_queue: deque[TokenRun] = deque()
-        self._loading: list[TokenRun] = []
+        self._send_queue: deque[ArticleRun] = deque()
+        self._loading: list[ArticleRun] = []
         self._bodies: Bodies | Exception | None = None
         self._lines = ReplyBuffer()
         self._isolated = IsolatedFailureDetector()
@@ -113,9 +113,9 @@ class FeedWindow:
         for outcome, tokens, reply in classifier.settled():
             self._settle(outcome, tokens, reply)
 
-    def abandon(self) -> list[Token]:
+    def abandon(self) -> list[ArticleRef]:
         """Empty the window and return its unfinished articles in their original order."""
-        sent = [(run.command, TokenRun(run.rank, run.unanswered())) for run in self._recv_queue]
+        sent = [(run.command, ArticleRun(run.rank, run.unanswered())) for run in self._recv_queue]
         bodies = [run for command, run in sent if command is Command.TAKETHIS]
         offers = [run for command, run in sent if command is Command.CHECK]
         tokens = in_order([*bodies, *self._loading, *self._send_queue, *offers])
@@ -126,13 +126,13 @@ class FeedWindow:
         self.taking = False
         return tokens
 
-    def _next_run(self) -> TokenRun | None:
+    def _next_run(self) -> ArticleRun | None:
         capacity = self.capacity
         tokens = self._feed.take(capacity) if capacity > 0 else []
         self._rank += 1
-        return TokenRun(self._rank, tokens) if tokens else None
+        return ArticleRun(self._rank, tokens) if tokens else None
 
-    def _put(self, run: TokenRun) -> None:
+    def _put(self, run: ArticleRun) -> None:
         self._send_queue.append(run)
         self._unsent += len(run.tokens)
 
@@ -148,7 +148,7 @@ class FeedWindow:
             self._bodies = self._feed.load(flatten_tokens(runs), partial(self._loaded, runs))
         return self._bodies is not None
 
-    def _loaded(self, runs: list[TokenRun], bodies: Bodies | Exception) -> None:
+    def _loaded(self, runs: list[ArticleRun], bodies: Bodies | Exception) -> None:
         if runs is self._loading:
             self._bodies = bodies
             self._ready()
@@ -172,7 +172,7 @@ class FeedWindow:
         run = self._next_run()
         return [checks(self._sent(run, Command.CHECK, now))] if run else []
 
-    def _sent(self, run: TokenRun, command: Command, now: float) -> list[bytes]:
+    def _sent(self, run: ArticleRun, command: Command, now: float) -> list[bytes]:
         """Record that `command` was sent for a batch of articles, which now await replies. Return their message IDs."""
         if not run.tokens:
             return []
@@ -218,7 +218,7 @@ class FeedWindow:
         if not len(run):
             self._recv_queue.popleft()
 
-    def _settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
+    def _settle(self, outcome: Outcome, tokens: list[ArticleRef], reply: str) -> None:
         if outcome is Outcome.REJECTED and reply.startswith("431"):
             first = tokens[0].message_id.decode("utf-8", "replace")
             log.warning("TAKETHIS answered with 431", articles=len(tokens), first=first, reply=reply)

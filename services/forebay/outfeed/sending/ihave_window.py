@@ -3,13 +3,13 @@
 from collections.abc import Callable
 
 from forebay.msgstore.disk import Buffer
+from forebay.outfeed.article_ref import ArticleRef
+from forebay.outfeed.sending.article_run import ArticleRun, SentRun
 from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.feed import Bodies, Feed, Outcome
 from forebay.outfeed.sending.no_check import NoCheckFilter
 from forebay.outfeed.sending.replies import TOO_LONG, Command, ReplyBuffer, split
 from forebay.outfeed.sending.reply_classifier import IsolatedFailureDetector, ReplyClassifier
-from forebay.outfeed.sending.token_run import SentRun, TokenRun
-from forebay.outfeed.token import Token
 
 
 class IhaveWindow:
@@ -31,7 +31,7 @@ class IhaveWindow:
         self._feed = feed
         self._ready = ready
         self._sent: SentRun | None = None
-        self._wanted: TokenRun | None = None
+        self._wanted: ArticleRun | None = None
         self._bodies: Bodies | Exception | None = None
         self._loading = False
         self._lines = ReplyBuffer()
@@ -94,7 +94,7 @@ class IhaveWindow:
         for outcome, tokens, reply in classifier.settled():
             self._feed.settle(outcome, tokens, reply)
 
-    def abandon(self) -> list[Token]:
+    def abandon(self) -> list[ArticleRef]:
         """Empty the window and return its unfinished article, if any."""
         run = self._sent or self._wanted
         self._sent = self._wanted = self._bodies = None
@@ -108,7 +108,7 @@ class IhaveWindow:
             self._sent = None
             self._wanted = classifier.wanted.pop() if classifier.wanted else None
 
-    def _send_body(self, run: TokenRun, now: float) -> list[Buffer]:
+    def _send_body(self, run: ArticleRun, now: float) -> list[Buffer]:
         if self._bodies is None and not self._loading:
             self._loading = True
             bodies = self._feed.load(run.tokens, self._loaded)

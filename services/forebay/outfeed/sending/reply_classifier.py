@@ -4,6 +4,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 from itertools import groupby
 
+from forebay.outfeed.article_ref import ArticleRef
+from forebay.outfeed.sending.article_run import ArticleRun, SentRun
 from forebay.outfeed.sending.close_reason import CloseCause, CloseReason
 from forebay.outfeed.sending.feed import Outcome
 from forebay.outfeed.sending.no_check import NoCheckFilter
@@ -21,8 +23,6 @@ from forebay.outfeed.sending.replies import (
     printable,
     without_id,
 )
-from forebay.outfeed.sending.token_run import SentRun, TokenRun
-from forebay.outfeed.token import Token
 
 DECLINED = frozenset((b"431", b"438", b"439"))
 """The NNTP reply codes that lower a peer's acceptance rate: 431 (deferred), 438 (refused) and 439 (rejected).
@@ -42,21 +42,21 @@ class IsolatedFailureDetector:
     """
 
     def __init__(self) -> None:
-        self._streaks: dict[Command, list[Token]] = {}
+        self._streaks: dict[Command, list[ArticleRef]] = {}
         """For each NNTP command, the articles that have failed since the last valid reply to that command.
 
         The lists stay short, because a peer that keeps failing is disconnected.
         """
-        self._found: list[Token] = []
+        self._found: list[ArticleRef] = []
 
-    def note(self, command: Command, code: bytes, tokens: list[Token]) -> None:
+    def note(self, command: Command, code: bytes, tokens: list[ArticleRef]) -> None:
         """Record that these articles received `code` in reply to `command`. Call it in the order of the replies."""
         if code not in OUTCOMES[command] and code != WANTED.get(command):
             self._streaks.setdefault(command, []).extend(tokens)
         elif streak := self._streaks.pop(command, None):
             self._found += streak
 
-    def found(self) -> list[Token]:
+    def found(self) -> list[ArticleRef]:
         """Return the articles that are probably at fault for their error replies, and clear that list.
 
         An article is listed once its error has been followed by a valid reply to the same kind of command.
@@ -73,15 +73,15 @@ class ReplyClassifier:
     """
 
     def __init__(self, nocheck: NoCheckFilter, isolated: IsolatedFailureDetector) -> None:
-        self.wanted: list[TokenRun] = []
+        self.wanted: list[ArticleRun] = []
         self.error: CloseReason | None = None
         self._nocheck = nocheck
         self._isolated = isolated
-        self._now_wanted: list[Token] = []
-        self._settled: defaultdict[tuple[Outcome, bytes], list[Token]] = defaultdict(list)
-        self._groups: defaultdict[Command, dict[bytes, list[Token]]] = defaultdict(dict)
+        self._now_wanted: list[ArticleRef] = []
+        self._settled: defaultdict[tuple[Outcome, bytes], list[ArticleRef]] = defaultdict(list)
+        self._groups: defaultdict[Command, dict[bytes, list[ArticleRef]]] = defaultdict(dict)
 
-    def settled(self) -> Iterator[tuple[Outcome, list[Token], str]]:
+    def settled(self) -> Iterator[tuple[Outcome, list[ArticleRef], str]]:
         """Yield the articles that have an outcome, grouped by reply, as (outcome, articles, reply text).
 
         Articles whose bodies the peer has requested are in `wanted` instead.
@@ -89,7 +89,7 @@ class ReplyClassifier:
         for (outcome, reply), tokens in self._settled.items():
             yield outcome, tokens, printable(reply)
 
-    def classify_uniform(self, run: SentRun, tokens: list[Token], code: bytes) -> None:
+    def classify_uniform(self, run: SentRun, tokens: list[ArticleRef], code: bytes) -> None:
         """Record the outcome of articles from one sent batch that all received the same reply code.
 
         Each reply consisted of only the code and the article's message ID.
@@ -98,7 +98,7 @@ class ReplyClassifier:
         self._keep_wanted(run)
         self._count(run.command, code, tokens)
 
-    def classify(self, run: SentRun, tokens: list[Token], lines: Iterator[bytes]) -> int:
+    def classify(self, run: SentRun, tokens: list[ArticleRef], lines: Iterator[bytes]) -> int:
         """Record the outcome of each article in `tokens`, from the corresponding reply in `lines`.
 
         Stop at a reply that is fatal for the connection, and return the number of articles handled. Replies that differ
@@ -144,7 +144,7 @@ class ReplyClassifier:
             return _protocol_error(f"expected the reply for {printable(message_id)}, got", line)
         return None
 
-    def _group(self, command: Command, form: bytes) -> list[Token]:
+    def _group(self, command: Command, form: bytes) -> list[ArticleRef]:
         """Return the list in which to collect all articles that received the same reply to `command`.
 
         `form` is the reply without the article's message ID.
@@ -158,10 +158,10 @@ class ReplyClassifier:
 
     def _keep_wanted(self, run: SentRun) -> None:
         if self._now_wanted:
-            self.wanted.append(TokenRun(run.rank, self._now_wanted.copy()))
+            self.wanted.append(ArticleRun(run.rank, self._now_wanted.copy()))
             self._now_wanted.clear()
 
-    def _count(self, command: Command, code: bytes, tokens: list[Token]) -> None:
+    def _count(self, command: Command, code: bytes, tokens: list[ArticleRef]) -> None:
         self._isolated.note(command, code, tokens)
         if code in ACCEPTED:
             self._nocheck.accepted(len(tokens))

@@ -9,16 +9,16 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.protocols.conduit.conduits.settings import HEADER_BYTES
+from forebay.protocols.conduit.reliability.settings import HEADER_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from forebay.protocols.conduit.conduits.discards import Range
-    from forebay.protocols.conduit.conduits.publisher import Publisher
-    from forebay.protocols.conduit.conduits.receipts import Origin
-    from forebay.protocols.conduit.conduits.transmit import TransmitConduit
     from forebay.protocols.conduit.declarations.routing_table import SampleTargets
+    from forebay.protocols.conduit.reliability.discards import Range
+    from forebay.protocols.conduit.reliability.publisher import Publisher
+    from forebay.protocols.conduit.reliability.receipts import Origin
+    from forebay.protocols.conduit.reliability.transmit import TransmitConduit
     from forebay.protocols.conduit.session.peer import Peer
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from forebay.protocols.conduit.conduits.writer import ConduitWriter
+    from forebay.protocols.conduit.reliability.writer import ConduitWriter
 
 
 class CongestedPublishers:

@@ -11,8 +11,8 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Sequence
 
     from forebay.protocols.conduit.authenticator import Authenticator
-    from forebay.protocols.conduit.conduits.transmit import OutgoingDatagram
     from forebay.protocols.conduit.device import Device
+    from forebay.protocols.conduit.reliability.transmit import OutgoingDatagram
     from forebay.protocols.conduit.session.peer import Peer, PeerTable
     from forebay.protocols.conduit.wire.messages import Acknowledgement
 

@@ -39,9 +39,9 @@ if TYPE_CHECKING:
 
     from forebay.protocols.conduit.access.gate import Gate
     from forebay.protocols.conduit.authenticator import Authenticator
-    from forebay.protocols.conduit.conduits.receive_manager import ReceiveManager
-    from forebay.protocols.conduit.conduits.transmit_manager import TransmitManager
     from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram, DatagramDispatcher
+    from forebay.protocols.conduit.reliability.receive_manager import ReceiveManager
+    from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
     from forebay.protocols.conduit.session.session_manager import SessionManager
 
 STATE_CHANGING = frozenset({Hello, Open, Accept, Close, KeepAlive})

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from forebay.protocols.conduit.conduits.discards import Discard
-    from forebay.protocols.conduit.conduits.reassembly import SampleLoss
-    from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
+    from forebay.protocols.conduit.reliability.discards import Discard
+    from forebay.protocols.conduit.reliability.reassembly import SampleLoss
+    from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
     from forebay.protocols.conduit.session.events import PeerEvent
     from forebay.protocols.conduit.session.problems import PeerProblem
 

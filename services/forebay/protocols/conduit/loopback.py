@@ -5,9 +5,9 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.conduits.discards import LOCAL
-from forebay.protocols.conduit.conduits.receipts import Origin, OriginLog
-from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
+from forebay.protocols.conduit.reliability.discards import LOCAL
+from forebay.protocols.conduit.reliability.receipts import Origin, OriginLog
+from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.subscribers import Delivery, offer, take_or_discard
 
 if TYPE_CHECKING:

@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.access.gate import Gate
 from forebay.protocols.conduit.authenticator import Authenticator
-from forebay.protocols.conduit.conduits.barrier import Barrier
-from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER
-from forebay.protocols.conduit.conduits.receive_manager import ReceiveManager
-from forebay.protocols.conduit.conduits.transmit_manager import TransmitManager
 from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram, DatagramDispatcher
 from forebay.protocols.conduit.datagram_receiver import DatagramReceiver
 from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
 from forebay.protocols.conduit.errors import SettingError, UnknownPeerError
 from forebay.protocols.conduit.publisher_manager import PublisherManager
+from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.reliability.item_encoder import MESSAGE_ENCODER
+from forebay.protocols.conduit.reliability.receive_manager import ReceiveManager
+from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_housekeeper import SessionHousekeeper
 from forebay.protocols.conduit.session.session_manager import AddressedMessage, SessionManager
@@ -33,15 +33,15 @@ if TYPE_CHECKING:
     from random import Random
 
     from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
-    from forebay.protocols.conduit.conduits.ack_holds import Hold
-    from forebay.protocols.conduit.conduits.item_encoder import Unnumbered
-    from forebay.protocols.conduit.conduits.publisher import Publisher, PublisherSettings, Write
-    from forebay.protocols.conduit.conduits.publisher_route import Receipt, WriteCapacity
-    from forebay.protocols.conduit.conduits.waiters import Obstacle
-    from forebay.protocols.conduit.conduits.writer import ConduitWriter
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.device import Device
     from forebay.protocols.conduit.listener import Listener
+    from forebay.protocols.conduit.reliability.ack_holds import Hold
+    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
+    from forebay.protocols.conduit.reliability.publisher import Publisher, PublisherSettings, Write
+    from forebay.protocols.conduit.reliability.publisher_route import Receipt, WriteCapacity
+    from forebay.protocols.conduit.reliability.waiters import Obstacle
+    from forebay.protocols.conduit.reliability.writer import ConduitWriter
     from forebay.protocols.conduit.session.events import PeerEvent
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.settings import NodeSettings

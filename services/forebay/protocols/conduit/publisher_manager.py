@@ -9,35 +9,35 @@ from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.attempt_outcome import AttemptOutcome, judge_attempt
 from forebay.protocols.conduit.audience import describe_absence
-from forebay.protocols.conduit.conduits.discards import Attempt, Discard, DiscardTally
-from forebay.protocols.conduit.conduits.fan_out import FanOut
-from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER, SampleEncoder
-from forebay.protocols.conduit.conduits.publisher import Congestion, Publisher, Write
-from forebay.protocols.conduit.conduits.publisher_route import (
+from forebay.protocols.conduit.congested_publishers import CongestedPublishers
+from forebay.protocols.conduit.errors import ConduitError, UnknownPublisherError, WindowFullError
+from forebay.protocols.conduit.loopback import Loopback
+from forebay.protocols.conduit.reliability.discards import Attempt, Discard, DiscardTally
+from forebay.protocols.conduit.reliability.fan_out import FanOut
+from forebay.protocols.conduit.reliability.item_encoder import MESSAGE_ENCODER, SampleEncoder
+from forebay.protocols.conduit.reliability.publisher import Congestion, Publisher, Write
+from forebay.protocols.conduit.reliability.publisher_route import (
     MAX_HELD,
     HeldWrite,
     PublisherRoute,
     Receipt,
     WriteCapacity,
 )
-from forebay.protocols.conduit.conduits.receipts import Origin
-from forebay.protocols.conduit.conduits.settings import HEADER_BYTES
-from forebay.protocols.conduit.congested_publishers import CongestedPublishers
-from forebay.protocols.conduit.errors import ConduitError, UnknownPublisherError, WindowFullError
-from forebay.protocols.conduit.loopback import Loopback
+from forebay.protocols.conduit.reliability.receipts import Origin
+from forebay.protocols.conduit.reliability.settings import HEADER_BYTES
 from forebay.protocols.conduit.slots import Slots
 from forebay.protocols.conduit.wire.messages import WriteData
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from forebay.protocols.conduit.conduits.publisher import PublisherSettings
-    from forebay.protocols.conduit.conduits.transmit_manager import TransmitManager
-    from forebay.protocols.conduit.conduits.waiters import Obstacle
-    from forebay.protocols.conduit.conduits.writer import ConduitWriter
     from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
     from forebay.protocols.conduit.declarations.routing_table import SampleTargets
     from forebay.protocols.conduit.listener import Listener
+    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
+    from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
+    from forebay.protocols.conduit.reliability.waiters import Obstacle
+    from forebay.protocols.conduit.reliability.writer import ConduitWriter
     from forebay.protocols.conduit.subscribers import Guard
 
 POLL_INTERVAL = 0.002

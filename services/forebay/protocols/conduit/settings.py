@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.conduits.settings import HEADER_BYTES, ConduitSettings
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.errors import SettingError
+from forebay.protocols.conduit.reliability.settings import HEADER_BYTES, ConduitSettings
 from forebay.protocols.conduit.wire.authentication import OVERHEAD
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.locators import Locator

@@ -8,8 +8,8 @@ from forebay.protocols.conduit.slots import Slots
 from forebay.protocols.conduit.subscribers import Subscription
 
 if TYPE_CHECKING:
-    from forebay.protocols.conduit.conduits.withdrawals import Withdrawals
     from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
+    from forebay.protocols.conduit.reliability.withdrawals import Withdrawals
     from forebay.protocols.conduit.subscribers import Guard, Handler
     from forebay.protocols.conduit.wire.messages import Period, SubscriptionMode
 

@@ -1,4 +1,4 @@
-"""The input queue of a named thread, with three priorities: events, urgent and regular messages."""
+"""The input queue of a Router thread, with three priorities: events, urgent and regular messages."""
 
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence

@@ -1,5 +1,5 @@
 """Serves the `Send`, `Request` and `Subscribe` RPCs, for callers that host no endpoints themselves.
 
-The router runs a Router thread (a named message endpoint) on behalf of each caller, which sends and receives its
+The router runs a Router thread on behalf of each caller, which sends and receives its
 messages.
 """

@@ -47,7 +47,7 @@ class EmbeddedProcess(BaseProcess):
             return await super()._tick()
         transport = self.transport
         while True:
-            transport.outlet.wants_obituaries = transport.has_traffic.is_set()
+            transport.output_queue.wants_obituaries = transport.has_traffic.is_set()
             await transport.has_traffic.wait()
             self.now = self.clock.monotonic()
             ticking = self.spawn(super()._tick())
@@ -68,14 +68,14 @@ class EmbeddedTransport:
         self.attached = asyncio.Event()
         self.has_traffic = asyncio.Event()
         """An event that is set whenever a message, acknowledgement or signal passes to or from the router."""
-        self.outlet = attachment.outlet
+        self.output_queue = attachment.output_queue
         self._process = process
         self._attachment = attachment
         self._processes = processes
         self._wakeup = asyncio.Event()
         self._leaving = False
         attachment.monitored = False
-        attachment.outlet.wake = process.outgoing.wake = self._wakeup.set
+        attachment.output_queue.wake = process.outgoing.wake = self._wakeup.set
         process.outgoing.wake_later = process.outgoing.flush_receipts
 
     async def run(self) -> None:
@@ -116,7 +116,7 @@ class EmbeddedTransport:
 
     def _note_traffic(self, message: pb.AttachRequest | pb.AttachResponse) -> None:
         if not self.has_traffic.is_set() and message.HasField("freight"):
-            self.outlet.wants_obituaries = True
+            self.output_queue.wants_obituaries = True
             self.has_traffic.set()
 
     def has_backlog(self) -> bool:

@@ -1,6 +1,6 @@
 """Manages the endpoints that the router runs for the callers of `Send`, `Request` and `Subscribe`.
 
-These endpoints (Router threads) live in client processes that are embedded in the router. This module starts and stops
+These Router threads live in client processes that are embedded in the router. This module starts and stops
 both.
 """
 
@@ -28,7 +28,7 @@ from forebay.router.gateway.move import Stop
 from forebay.router.gateway.sending import check_request, check_send, request_reply, send
 from forebay.router.gateway.subscriber import Subscriber, check_subscription
 from forebay.router.links.neighbors import NeighborTable
-from forebay.router.outlet import Outlet
+from forebay.router.output_queue import OutputQueue
 from forebay.router.processes import ProcessTable
 from forebay.router.switch import Switch
 
@@ -73,7 +73,7 @@ class _Caller:
 class Gateway:
     """Serves the `Send`, `Request` and `Subscribe` RPCs for callers that use plain gRPC.
 
-    The router runs a Router thread (message endpoint) on each caller's behalf.
+    The router runs a Router thread on each caller's behalf.
 
     Every method raises `ServiceError` for a call that fails.
     """
@@ -83,7 +83,7 @@ class Gateway:
         self._switch = switch
         self._processes = processes
         self._callers: dict[Principals, _Caller] = {}
-        self._subscribers: dict[Subscriber, Outlet] = {}
+        self._subscribers: dict[Subscriber, OutputQueue] = {}
         self._retiring: set[asyncio.Task[None]] = set()
         self._swept = switch.clock.monotonic()
 
@@ -146,10 +146,10 @@ class Gateway:
         process = EmbeddedProcess("rpc-subscriber", self._processes, principals, self._switch.clock)
         process.incoming.subscription = start
         subscriber = Subscriber(start, process.outgoing, process.transport.has_backlog, self._switch.clock)
-        self._subscribers[subscriber] = process.transport.outlet
+        self._subscribers[subscriber] = process.transport.output_queue
         try:
             await process.__aenter__()
-            limits = QueueLimits(group_bytes=settings.outlets.limit)
+            limits = QueueLimits(group_bytes=settings.output_queues.limit)
             with checking("start.name"):
                 name = start.name or _unique(DEFAULT_NAME)
                 thread = await process.thread(name, subscriber.handle, queue=limits, manual_ack=True, on_error="stop")
@@ -236,7 +236,7 @@ class Gateway:
         await until(lambda: not (self._has_calls() and self._neighbors.has_peer))
         # Without a peer, the subscribers cannot return before this router has stopped.
         switch = self._switch
-        empty = [group for group in switch.awaited_groups if not switch.groups.outlets(group)]
+        empty = [group for group in switch.awaited_groups if not switch.groups.output_queues(group)]
         self._withdraw_jobs({f"{group}@{switch.settings.domain}" for group in empty})
         await until(lambda: not self._has_calls())
 
@@ -249,8 +249,8 @@ class Gateway:
         self._withdraw_jobs()
         await until(lambda: not (self._subscribers or self._retiring))
 
-    def _has_member_outside(self, stopping: set[Outlet], group: str) -> bool:
-        return any(outlet not in stopping for outlet in self._switch.groups.outlets(group))
+    def _has_member_outside(self, stopping: set[OutputQueue], group: str) -> bool:
+        return any(output_queue not in stopping for output_queue in self._switch.groups.output_queues(group))
 
     def _has_calls(self) -> bool:
         return any(sender.calls for caller in self._callers.values() for sender in caller.senders.values())

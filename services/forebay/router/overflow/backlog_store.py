@@ -1,4 +1,4 @@
-"""Stores in Redis the broadcasts that are buffered for slow endpoints (Router threads).
+"""Stores in Redis the broadcasts that are buffered for slow Router threads.
 
 The Redis names are derived from the endpoint, so that a restarted router or another replica can find the data.
 """
@@ -10,7 +10,7 @@ from typing import NoReturn
 
 import structlog
 
-from forebay.router.backlog import Backlog, Fate, ThreadId
+from forebay.router.backlog import BroadcastBacklog, Fate, ThreadId
 from forebay.router.held_broadcasts import HeldBroadcasts
 from forebay.router.overflow.backlog_worker import BacklogWorker
 from forebay.router.overflow.owners import backlog_owner, backlog_thread
@@ -26,7 +26,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class BacklogStore:
-    """Stores in Redis the broadcasts that are buffered for slow endpoints (Router threads).
+    """Stores in Redis the broadcasts that are buffered for slow Router threads.
 
     It runs one `BacklogWorker` for each such endpoint.
     """
@@ -35,7 +35,7 @@ class BacklogStore:
         self._spill = spill
         self._held = held
         self._tasks = tasks
-        self._next: dict[ThreadId, Backlog] = {}
+        self._next: dict[ThreadId, BroadcastBacklog] = {}
         """For each slow endpoint, a new broadcast backlog that cannot start using Redis yet.
 
         It must wait until the endpoint's previous backlog has released the Redis stream, which has the same name.
@@ -70,7 +70,7 @@ class BacklogStore:
             task.cancel()
         await asyncio.wait([self._searching, *running])
 
-    def _add(self, backlog: Backlog) -> None:
+    def _add(self, backlog: BroadcastBacklog) -> None:
         backlog.problem = self._spill.problem
         self._next[backlog.thread] = backlog
         if backlog.thread not in self._running:
@@ -91,7 +91,7 @@ class BacklogStore:
     async def _adopt_orphans(self) -> NoReturn:
         """Periodically take over the broadcast backlogs that earlier routers have left in Redis.
 
-        They are then deleted if their named threads do not reconnect.
+        They are then deleted if their Router threads do not reconnect.
         """
         while True:
             with suppress(SpillError):

@@ -16,7 +16,7 @@ import structlog
 from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.backlog import Backlog, Fate
+from forebay.router.backlog import BroadcastBacklog, Fate
 from forebay.router.overflow.batches import next_batch, read_batch
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.spill import Spool
@@ -38,7 +38,7 @@ class BacklogWorker:
     have to wait for another router's lease.
     """
 
-    def __init__(self, backlog: Backlog, spool: Spool) -> None:
+    def __init__(self, backlog: BroadcastBacklog, spool: Spool) -> None:
         self._backlog = backlog
         self._spool = spool
         self._log = ThrottledLog("the backlog of a slow thread cannot use Redis", time.monotonic)

@@ -9,7 +9,7 @@ from collections.abc import Collection
 import structlog
 
 from forebay.common.clock import Clock
-from forebay.router.outlet import Outlet
+from forebay.router.output_queue import OutputQueue
 from forebay.router.overflow.overflow_queue import OverflowQueue
 from forebay.spill import Spill
 from forebay.spill.pump import SpillPump
@@ -45,14 +45,14 @@ class OverflowPump(SpillPump[OverflowQueue]):
         """Bytes queued in all overflow queues."""
         return sum(overflow.nbytes for overflow in self._overflows)
 
-    def create_queue(self, outlet: Outlet) -> OverflowQueue | None:
+    def create_queue(self, output_queue: OutputQueue) -> OverflowQueue | None:
         """Create the overflow queue in Redis for an output queue. Return None while Redis is unusable."""
         if not self._spill.available or self._spill.full or self._problem:
             return None
         self._number += 1
-        spool = self._spill.spool(f"{self._incarnation_prefix}{self._number}/{outlet.name}")
-        overflow: OverflowQueue = OverflowQueue(outlet, spool, lambda: self._wake_queue(overflow))
-        outlet.overflow = overflow
+        spool = self._spill.spool(f"{self._incarnation_prefix}{self._number}/{output_queue.name}")
+        overflow: OverflowQueue = OverflowQueue(output_queue, spool, lambda: self._wake_queue(overflow))
+        output_queue.overflow = overflow
         self._overflows[overflow] = None
         return overflow
 
@@ -81,7 +81,7 @@ class OverflowPump(SpillPump[OverflowQueue]):
             await queue.transfer(write=write)
 
     async def _close_queue(self, queue: OverflowQueue) -> None:
-        self._discard(queue.outlet.name, await queue.purge())
+        self._discard(queue.output_queue.name, await queue.purge())
 
     def _discard(self, owner: str, parcels: int) -> None:
         if parcels:

@@ -21,7 +21,7 @@ from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import MULTICAST
-from forebay.router.outlet import Outlet
+from forebay.router.output_queue import OutputQueue
 from forebay.router.overflow.batches import next_batch, read_batch
 from forebay.spill import Spool
 
@@ -98,9 +98,9 @@ class OverflowQueue:
     retransmitted, so they are still accepted while the output queue is spilling and is within its memory limit.
     """
 
-    def __init__(self, outlet: Outlet, spool: Spool, wake: "Callable[[], None]") -> None:
-        """Create an empty queue for `outlet`. `wake` is called when `transfer` has work to do."""
-        self.outlet = outlet
+    def __init__(self, output_queue: OutputQueue, spool: Spool, wake: "Callable[[], None]") -> None:
+        """Create an empty queue for `output_queue`. `wake` is called when `transfer` has work to do."""
+        self.output_queue = output_queue
         self.usable = True
         """Whether new messages can be written to Redis.
 
@@ -139,9 +139,9 @@ class OverflowQueue:
     def _has_room(self, parcel: pb.Parcel) -> bool:
         if self.usable and self._unwritten_bytes < MAX_UNWRITTEN_BYTES:
             return True
-        # Nobody would send a broadcast again, so it may also use the memory that the outlet has left.
-        is_within_limit = self._unwritten_bytes + self.outlet.nbytes < self.outlet.limits.limit
-        return bool(parcel.flags & MULTICAST) and self.outlet.spilling and is_within_limit
+        # Nobody would send a broadcast again, so it may also use the memory that the output queue has left.
+        is_within_limit = self._unwritten_bytes + self.output_queue.nbytes < self.output_queue.limits.limit
+        return bool(parcel.flags & MULTICAST) and self.output_queue.spilling and is_within_limit
 
     def put(self, parcel: pb.Parcel) -> bool:
         """Queue a batch of messages. Return False if it is refused."""
@@ -153,7 +153,7 @@ class OverflowQueue:
         self._sequences.add(parcel)
         self._unwritten.append(parcel)
         self._unwritten_bytes += len(parcel.messages)
-        self.outlet.spilling = True
+        self.output_queue.spilling = True
         self.wake()
         return True
 
@@ -227,15 +227,15 @@ class OverflowQueue:
 
     @property
     def _capacity(self) -> int:
-        return self.outlet.limits.high - self.outlet.nbytes
+        return self.output_queue.limits.high - self.output_queue.nbytes
 
     def _refill(self) -> None:
         """Move messages to the output queue from the read buffer and, if Redis holds none, from the write buffer."""
-        outlet = self.outlet
+        output_queue = self.output_queue
         while self._read and self._capacity > 0:
-            outlet.parcel(self._read.popleft())
+            output_queue.parcel(self._read.popleft())
         while not self._read and not self._stored and self._unwritten and self._capacity > 0:
-            outlet.parcel(self._pop())
+            output_queue.parcel(self._pop())
 
     def _pop(self) -> pb.Parcel:
         parcel = self._unwritten.popleft()
@@ -262,7 +262,7 @@ class OverflowQueue:
             try:
                 self._read.append(pb.Parcel.FromString(entry.data))
             except DecodeError:
-                log.warning("dropped a damaged message batch from Redis", outlet=self.outlet.name)
+                log.warning("dropped a damaged message batch from Redis", output_queue=self.output_queue.name)
         if not entries:
             # The spool was deleted from outside; senders retransmit what they retain.
             self._stored = 0
@@ -273,7 +273,7 @@ class OverflowQueue:
         await self._spool.append_backlog(batch, self._written)
 
     def _written(self, number: int) -> None:
-        # The outlet may have been closed during the write, which empties the buffer.
+        # The output queue may have been closed during the write, which empties the buffer.
         for _ in range(min(number, len(self._unwritten))):
             self._pop()
         self._count()
@@ -285,4 +285,4 @@ class OverflowQueue:
         """Let messages go directly to the output queue again once the overflow is empty."""
         if self.is_empty:
             self._sequences.clear()
-            self.outlet.end_spilling()
+            self.output_queue.end_spilling()

@@ -10,7 +10,7 @@ from forebay.spill.batch_rows import UNORDERED, BatchKey, BlockKey
 from forebay.spill.keys import OwnerKeys
 from forebay.spill.redis import scripts
 from forebay.spill.redis.blocking import BlockingClient
-from forebay.spill.timetable import PackingCounts
+from forebay.spill.redis_table import PackingCounts
 
 PAGE = 2000
 """Number of row keys that are read from a Redis table in one request."""

@@ -22,7 +22,7 @@ from forebay.store.broker.declared_queues import REFUSED_QUEUE
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.records import Forwarding
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
-from forebay.store.queueing.publishing.router import DELAYED
+from forebay.store.queueing.publishing.batch_routing import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 
 if TYPE_CHECKING:

@@ -17,11 +17,11 @@ from forebay.store.broker.requests import Request, merge, share_outcomes
 from forebay.store.queueing.commit.moves import Move
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.loop_pass import INPUT, LoopPass
-from forebay.store.queueing.publishing.batch_routing import route_in_turns
 from forebay.store.queueing.publishing.messages import Messages, malformed_messages
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 from forebay.store.queueing.publishing.publishers import ADAPTER
 from forebay.store.queueing.publishing.session import HubPublisher
+from forebay.store.queueing.publishing.sliced_routing import route_in_turns
 
 MAX_BATCH_BYTES = 1 << 20
 MAX_MERGED_MESSAGES, MAX_MERGED_BYTES = 16, 16 << 10

@@ -1,6 +1,6 @@
 """Implements routing, confirms, delivery, limits and dead-lettering on top of the queues' storage.
 
-The storage of one queue is called its backing queue. Begin with `live_queue`, then read `publishing.router`,
+The storage of one queue is called its backing queue. Begin with `live_queue`, then read `publishing.batch_routing`,
 `commit.group_committer` and `delivery.dispatcher`. The package uses these terms:
 
 - held: a message is held if it has been taken from the backing queue but not removed yet. It is unacknowledged, delayed

@@ -49,9 +49,9 @@ from forebay.store.queueing.dead_letters.forwarder import LetterForwarder
 from forebay.store.queueing.dead_letters.publisher import DELETIONS
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
 from forebay.store.queueing.loop_pass import LoopPass
+from forebay.store.queueing.publishing.batch_routing import MessageRouter
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages, malformed_messages
-from forebay.store.queueing.publishing.router import MessageRouter
 from forebay.store.queueing.publishing.session import HubPublisher
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 from forebay.store.queueing.queue_process import QueueProcess, not_found

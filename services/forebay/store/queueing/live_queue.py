@@ -54,7 +54,6 @@ from forebay.store.queueing.length_limiter import LengthLimiter
 from forebay.store.queueing.oldest_message import OldestMessage
 from forebay.store.queueing.publishing import admission
 from forebay.store.queueing.publishing.admission import Admission
-from forebay.store.queueing.publishing.dedup import NUMBER_REUSED
 from forebay.store.queueing.publishing.deduplication import Deduplication
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import (
@@ -65,6 +64,7 @@ from forebay.store.queueing.publishing.pending_confirm import (
     ConfirmWaiter,
     PendingConfirm,
 )
+from forebay.store.queueing.publishing.publisher_sequences import NUMBER_REUSED
 from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves

@@ -20,8 +20,8 @@ from forebay.store.budgets.quotas import Quota, Quotas, Reserves
 from forebay.store.queueing.accounting.stored_bytes import size_of
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
+from forebay.store.queueing.publishing.batch_routing import DELAYED, Admitted
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
-from forebay.store.queueing.publishing.router import DELAYED, Admitted
 from forebay.store.tenancy.disk_relief import DiskRelief
 from forebay.store.tenancy.shortage import LOW, FreeSpace, Space
 from forebay.store.tenancy.undo_space import UndoSpace

@@ -8,7 +8,7 @@ from forebay.client.conduitservice import PublishResult
 from forebay.common.errors import ResourceExhaustedError
 from forebay.conduit.streams.attachments import Quota
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from integration.conduit.service.waiting import collect, has_remote_subscriber, numbered, wait_for_declaration
 from support.common.eventually import eventually
 

@@ -10,7 +10,7 @@ import pytest
 from forebay.client.conduitservice import NotFoundError, Overflow, SamplesLostError, ServiceError
 from forebay.conduit.durable import subscription_log
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.spill import Timetable
+from forebay.spill import RedisTable
 from integration.conduit.service.waiting import numbered, wait_for_recovery
 from support.common.eventually import eventually
 from support.conduit.durable_samples import by_position, peek, take
@@ -176,14 +176,14 @@ async def test_a_consumer_skips_only_the_batch_that_is_dropped_while_it_is_read(
     await client.create_subscription("archive", "/plant/**", max_samples=3, overflow=Overflow.OVERFLOW_DROP_OLDEST)
     for sample in numbered(3):
         await publisher.publish([sample])
-    values = Timetable.values
+    values = RedisTable.values
 
     async def overflow_first(table, keys):
-        monkeypatch.setattr(Timetable, "values", values)
+        monkeypatch.setattr(RedisTable, "values", values)
         await publisher.publish(numbered(1, 3))
         return await values(table, keys)
 
-    monkeypatch.setattr(Timetable, "values", overflow_first)
+    monkeypatch.setattr(RedisTable, "values", overflow_first)
     async with client.consume("archive", prefetch=1) as consumer:
         assert (await anext(consumer)).samples == numbered(1, 1)
 

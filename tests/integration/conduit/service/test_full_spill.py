@@ -7,7 +7,7 @@ import pytest
 
 from forebay.conduit.durable.subscription import BUFFER_BYTES
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.spill import SpillUnavailableError, Timetable
+from forebay.spill import RedisTable, SpillUnavailableError
 from forebay.spill.pump import RETRY_DELAY
 from support.common.eventually import eventually
 from support.conduit.readings import consume, pack_node, readings
@@ -115,10 +115,10 @@ async def test_subscription_without_room_in_redis_keeps_the_newest_in_memory(cli
 
 @pytest.mark.parametrize("event", ["packing", "lost reply"])
 async def test_disturbed_replacement_is_no_loss_of_data(press, client, publish, valkey, monkeypatch, event):
-    exchange = Timetable.exchange
+    exchange = RedisTable.exchange
 
     async def disturbed(*arguments):
-        monkeypatch.setattr(Timetable, "exchange", exchange)
+        monkeypatch.setattr(RedisTable, "exchange", exchange)
         if event == "packing":
             await pack_node(press, valkey.url)
             return await exchange(*arguments)
@@ -127,9 +127,9 @@ async def test_disturbed_replacement_is_no_loss_of_data(press, client, publish, 
 
     await publish(0, 400)
     await fill(valkey)
-    monkeypatch.setattr(Timetable, "exchange", disturbed)
+    monkeypatch.setattr(RedisTable, "exchange", disturbed)
     await publish(400, 840)
-    await eventually(lambda: Timetable.exchange is exchange)
+    await eventually(lambda: RedisTable.exchange is exchange)
     await valkey.command("CONFIG", "SET", "maxmemory", 0)
     await eventually(lambda: not press.service.node.durable.get("archive").obstacle)
     numbers = await newest(client, 840)

@@ -7,7 +7,7 @@ import pytest
 
 from forebay.conduit.spilling.owners import SpoolOwner
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.spill import Kind, Spill, SpillSettings
 from integration.conduit.service.waiting import collect, numbered, wait_for_declaration
 from support.common.eventually import eventually

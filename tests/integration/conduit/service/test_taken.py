@@ -13,7 +13,7 @@ from forebay.conduit.streams.subscribe_stream import SubscribeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.pb.store.v1.store_pb2 import Message
-from forebay.protocols.conduit.conduits.receive import ReceiveConduit
+from forebay.protocols.conduit.reliability.receive import ReceiveConduit
 from forebay.protocols.conduit.unmatched import DISCARDED
 from forebay.shovel.conduit import SampleWriter
 from forebay.shovel.endpoints import Envelope, Stream

@@ -175,7 +175,7 @@ async def test_delayed_message_memory_limit_pauses_deliveries_until_the_delay_en
 
 @pytest.mark.parametrize(("priority", "clean"), [(0, False), (2, True)])
 async def test_oldest_publishers_are_evicted_from_memory_and_the_index(small, monkeypatch, priority, clean):
-    monkeypatch.setattr("forebay.store.queueing.publishing.dedup.NAME_BYTES", SHARES.publishers // 100)
+    monkeypatch.setattr("forebay.store.queueing.publishing.publisher_sequences.NAME_BYTES", SHARES.publishers // 100)
 
     async def publish(name):
         source = RecordingPublisher(small.hub, name)

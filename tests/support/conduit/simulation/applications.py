@@ -13,8 +13,8 @@ from forebay.client.conduitservice import ConduitClient
 from forebay.common.errors import NotFoundError, ResourceExhaustedError, UnavailableError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Message
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.errors import UnknownPublisherError
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.shovel.conduit import open_uri
 from forebay.shovel.endpoints import Envelope, Location, Stream
 from forebay.shovel.progress import EndpointHealth

@@ -23,13 +23,13 @@ from forebay.conduit.durable.table_writer import TableWriter
 from forebay.conduit.streams.publish_stream import PublishStream
 from forebay.conduit.streams.publisher import Publisher as NodePublisher
 from forebay.protocols.conduit import attempt_outcome, subscribers
-from forebay.protocols.conduit.conduits.ack_holds import AckHolds
-from forebay.protocols.conduit.conduits.discards import DiscardTally
-from forebay.protocols.conduit.conduits.publisher import Publisher
-from forebay.protocols.conduit.conduits.publisher_route import Receipt
-from forebay.protocols.conduit.conduits.receipts import OriginLog
 from forebay.protocols.conduit.deliver_call import DeliverCall
 from forebay.protocols.conduit.loopback import Loopback
+from forebay.protocols.conduit.reliability.ack_holds import AckHolds
+from forebay.protocols.conduit.reliability.discards import DiscardTally
+from forebay.protocols.conduit.reliability.publisher import Publisher
+from forebay.protocols.conduit.reliability.publisher_route import Receipt
+from forebay.protocols.conduit.reliability.receipts import OriginLog
 
 CONFIRMING_CODE = (
     *(DeliverCall.record, DeliverCall._is_void),

@@ -26,9 +26,9 @@ SMALL_LIMITS = {
     "forebay.conduit.durable.subscription.BUFFER_SAMPLES": 24,
     "forebay.conduit.streams.publish_stream.BATCHES_PER_TURN": 3,
     "forebay.conduit.streams.publish_stream.MAX_UNSENT_OUTCOMES": 8,
-    "forebay.protocols.conduit.conduits.discards.MAX_RANGES": 4,
-    "forebay.protocols.conduit.conduits.receive.MAX_DISCARDED_RANGES": 2,
-    "forebay.protocols.conduit.conduits.transmit.MAX_REPEATED_DISCARDS": 1,  # It must stay below the previous one.
+    "forebay.protocols.conduit.reliability.discards.MAX_RANGES": 4,
+    "forebay.protocols.conduit.reliability.receive.MAX_DISCARDED_RANGES": 2,
+    "forebay.protocols.conduit.reliability.transmit.MAX_REPEATED_DISCARDS": 1,  # It must stay below the previous one.
 }
 
 

@@ -7,13 +7,13 @@ from unittest.mock import AsyncMock, patch
 
 from forebay.client.conduitservice.sample_counter import SampleCounter
 from forebay.conduit.durable.manager import DurableManager
-from forebay.protocols.conduit.conduits.ack_holds import AckHolds
-from forebay.protocols.conduit.conduits.discards import DiscardTally
-from forebay.protocols.conduit.conduits.publisher import Publisher
-from forebay.protocols.conduit.conduits.publisher_route import PublisherRoute
-from forebay.protocols.conduit.conduits.receive import ReceiveConduit
-from forebay.protocols.conduit.conduits.writer import ConduitWriter
 from forebay.protocols.conduit.deliver_call import DeliverCall
+from forebay.protocols.conduit.reliability.ack_holds import AckHolds
+from forebay.protocols.conduit.reliability.discards import DiscardTally
+from forebay.protocols.conduit.reliability.publisher import Publisher
+from forebay.protocols.conduit.reliability.publisher_route import PublisherRoute
+from forebay.protocols.conduit.reliability.receive import ReceiveConduit
+from forebay.protocols.conduit.reliability.writer import ConduitWriter
 from forebay.protocols.conduit.wire.messages import DiscardAck
 
 

@@ -6,8 +6,8 @@ from functools import partial
 from forebay.conduit.durable.formats import STATE_KEY, decode_delivery
 from forebay.spill import SpillUnavailableError
 from support.conduit.simulation.model import FaultKind
+from support.spill.memory_redis_table import MemoryRedisTable
 from support.spill.memory_spool import MemoryRedis, MemorySpill
-from support.spill.memory_timetable import MemoryTimetable
 
 LATENCY = 0.002
 SLOW_LATENCY = 0.5
@@ -20,7 +20,7 @@ class FakeRedis(MemoryRedis):
     def __init__(self, world, node):
         super().__init__(world.loop)
         self.lazy = True  # Copying the data at each write would be slow, and its spools lose nothing.
-        self.timetables = {}
+        self.redis_tables = {}
         self.world = world
         self.node = node
         self.syncs_writes = node.syncs_writes
@@ -29,7 +29,7 @@ class FakeRedis(MemoryRedis):
 
     def lose_power(self):
         self.restarts += 1
-        for table in self.timetables.values():
+        for table in self.redis_tables.values():
             table.rows = dict(table.rows_on_disk)
 
     @property
@@ -52,11 +52,11 @@ class FakeSpill(MemorySpill):
 
     failing_over = False
 
-    def timetable(self, owner):
-        return self.redis.timetables.setdefault(owner, SubscriptionTable(self.redis))
+    def redis_table(self, owner):
+        return self.redis.redis_tables.setdefault(owner, SubscriptionTable(self.redis))
 
     async def owners(self):
-        return [*await super().owners(), *self.redis.timetables]
+        return [*await super().owners(), *self.redis.redis_tables]
 
     async def predecessors(self):
         return []
@@ -68,7 +68,7 @@ class FakeSpill(MemorySpill):
         pass
 
 
-class SubscriptionTable(MemoryTimetable):
+class SubscriptionTable(MemoryRedisTable):
     """Reports the samples that reach its disk to the ledger. A write can take effect although its reply is lost."""
 
     def __init__(self, redis):
@@ -85,7 +85,9 @@ class SubscriptionTable(MemoryTimetable):
 
     async def purge(self):
         await self._redis.transmit()
-        self._redis.timetables = {owner: table for owner, table in self._redis.timetables.items() if table is not self}
+        self._redis.redis_tables = {
+            owner: table for owner, table in self._redis.redis_tables.items() if table is not self
+        }
 
     async def change(self, put, struck, *, force=False):
         await self._transmit(self._connection)

@@ -1,4 +1,4 @@
-"""A job is in the timetable or in the overflow stream at every instant, so no kill or Redis error loses it."""
+"""A job is in the table or in the overflow stream at every instant, so no kill or Redis error loses it."""
 
 import asyncio
 from contextlib import asynccontextmanager, suppress
@@ -21,7 +21,7 @@ TORRENTS = [f"t{number}" for number in range(6)]
 SETTINGS = {"queue_size": 2, "rate_limit_burst": 1000, "throttle_threshold": 100}
 
 
-class FakeTimetable:
+class FakeRedisTable:
     """Rows in a `MemoryRedis`, whose faults apply."""
 
     missing = 0
@@ -35,7 +35,7 @@ class FakeTimetable:
 
     def _require(self):
         if not self.is_held:
-            raise LeaseLostError("the timetable has another holder")
+            raise LeaseLostError("the table has another holder")
 
     async def load(self):
         self.redis.reach()
@@ -63,14 +63,14 @@ class Harness:
     def __init__(self):
         self.clock = FakeClock()
         self.redis = MemoryRedis(self.clock)
-        self.timetable = FakeTimetable(self.redis)
+        self.redis_table = FakeRedisTable(self.redis)
         self.finished = []
 
     @asynccontextmanager
     async def running(self):
         """Yield an announcer, and then kill it."""
         spill = MemorySpill(self.redis)
-        spill.timetable = lambda _: self.timetable
+        spill.redis_table = lambda _: self.redis_table
         spill.spool("overflow").lease_holder = SimpleNamespace(require=lambda: None)
         self.instance = Incarnation(spill, self.clock, overflow=True, forwarders=1, **SETTINGS)
         self.task = asyncio.create_task(self.instance.store.run())
@@ -99,7 +99,7 @@ class Harness:
     def stored(self):
         """Return the torrents that a kill would leave."""
         entries = [entry.data for _, each in self.redis.owners["overflow"].seen() for entry in each]
-        values = [*entries, *(row.value for row in self.timetable.stored.values())]
+        values = [*entries, *(row.value for row in self.redis_table.stored.values())]
         return {name(decode(value, ClockReading(self.clock.monotonic(), self.clock.wall()))[0]) for value in values}
 
 
@@ -122,13 +122,13 @@ async def test_unfinished_jobs_are_stored_at_every_write_and_run_after_a_restart
     async with harness.running() as first:
         harness.announce()
         await harness.clock.run(0.1)
-        harness.timetable.before_change = check_and_fail
+        harness.redis_table.before_change = check_and_fail
         for _ in range(flushes):
             harness.finish_queued()
             await harness.clock.run(2 * RETRY_DELAY if errors else FLUSH_INTERVAL)
     if end == "stopped":
         await first.store.close()
-    harness.timetable.before_change = lambda: None
+    harness.redis_table.before_change = lambda: None
     async with harness.running():
         await harness.drain()
     assert (missing, set(harness.finished), harness.stored()) == (set(), set(TORRENTS), set())
@@ -156,11 +156,11 @@ async def test_shutdown_stores_the_jobs_that_were_not_flushed(harness):
 async def test_failing_redis_refuses_new_overflow_and_gets_the_accepted_jobs_later(harness, fault, value, normal):
     async with harness.running() as instance:
         harness.announce()
-        harness.timetable.before_change = lambda: setattr(harness.redis, fault, value)
+        harness.redis_table.before_change = lambda: setattr(harness.redis, fault, value)
         await harness.clock.run(0.1)
         assert isinstance(instance.handle_announce("refused", initial=True), Refusal)
 
-        harness.timetable.before_change = lambda: None
+        harness.redis_table.before_change = lambda: None
         setattr(harness.redis, fault, normal)
         await harness.clock.run(1)
         assert harness.stored() == set(TORRENTS)
@@ -170,7 +170,7 @@ async def test_rows_that_redis_has_lost_are_written_again(harness):
     async with harness.running():
         harness.announce()
         await harness.clock.run(0.1)
-        harness.timetable.stored, harness.timetable.is_held = {}, False
+        harness.redis_table.stored, harness.redis_table.is_held = {}, False
         await harness.clock.run(1)
         assert harness.stored() == set(TORRENTS)
 
@@ -180,7 +180,7 @@ async def test_rows_of_restored_jobs_are_not_deleted(harness):
         harness.announce()
         await harness.clock.run(0.1)
     stored = []
-    harness.timetable.before_change = lambda: stored.append(harness.stored())
+    harness.redis_table.before_change = lambda: stored.append(harness.stored())
     async with harness.running():
         stored.append(harness.stored())
     assert all(each == set(TORRENTS) for each in stored)
@@ -190,9 +190,9 @@ async def test_reload_neither_deletes_nor_discards_the_jobs_that_are_in_memory(h
     async with harness.running() as instance:
         harness.announce()
         await harness.clock.run(0.1)
-        harness.timetable.is_held = False
+        harness.redis_table.is_held = False
         await harness.clock.run(1)
-        assert harness.timetable.is_held
+        assert harness.redis_table.is_held
         assert (harness.stored(), instance.core.jobs.counters.discarded) == (set(TORRENTS), 0)
 
 
@@ -204,8 +204,8 @@ async def test_reload_keeps_the_jobs_of_an_absent_forwarder_at_their_limit(harne
         instance.configure()
         instance.core.jobs.schedule.capacity = 0  # Only as many jobs are retained as the queue holds.
         await harness.clock.run(0.1)
-        harness.timetable.is_held = False
+        harness.redis_table.is_held = False
         instance.handle_announce(TORRENTS[0], event=Event.COMPLETED)  # This change reveals the lost lease.
         await harness.clock.run(1)
-        assert harness.timetable.is_held
+        assert harness.redis_table.is_held
         assert (harness.stored(), instance.core.jobs.counters.discarded) == (set(TORRENTS[:2]), 0)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.cli.channel.lines import ArticleRef, Instruction, is_instruction, read_line
+from forebay.cli.channel.lines import InnArticleRef, Instruction, is_instruction, read_line
 
 TOKEN = "@0502000005A4000000010000000000000000@"
 
@@ -13,7 +13,7 @@ TOKEN = "@0502000005A4000000010000000000000000@"
     ids=["Wn", "Wnm", "Wnm*", "Wmn", "blanks"],
 )
 def test_storage_token_is_found_at_any_position_in_a_line(line):
-    assert read_line(line) == ArticleRef(TOKEN, line)
+    assert read_line(line) == InnArticleRef(TOKEN, line)
     assert read_line(line).is_token
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from forebay.cli.channel import channel_feeder
-from forebay.cli.channel.lines import ArticleRef
+from forebay.cli.channel.lines import InnArticleRef
 from forebay.cli.channel.news_spool import NewsSpool, normalize_article
 from forebay.cli.errors import ConfigurationError, InputError
 from support.outfeed.articles import Article
@@ -34,7 +34,7 @@ def spool(tmp_path):
 
 
 def article_refs(*locations):
-    return [ArticleRef(location, location) for location in locations]
+    return [InnArticleRef(location, location) for location in locations]
 
 
 @pytest.mark.parametrize(
@@ -76,7 +76,7 @@ async def test_a_missing_article_does_not_end_batching(spool, tmp_path, line, ma
     for number, article in enumerate(expected):
         if article:
             (tmp_path / token(number)).write_bytes(article + b".\r\n")
-    assert await spool.read([ArticleRef(token(n), line.format(token(n), n)) for n in range(40)]) == expected
+    assert await spool.read([InnArticleRef(token(n), line.format(token(n), n)) for n in range(40)]) == expected
     assert len((tmp_path / "calls").read_text().splitlines()) <= max_starts
 
 

@@ -21,7 +21,7 @@ from forebay.runtime.host import cancel_and_wait
 from forebay.spill import SpillFullError
 from forebay.spill.errors import SpillDiskError
 from support.common.fake_clock import FakeClock, settle
-from support.spill.memory_timetable import MemoryTimetable
+from support.spill.memory_redis_table import MemoryRedisTable
 
 SAMPLES = [b"1", b"2", b"3"]
 
@@ -40,8 +40,8 @@ class Node:
     """The surroundings of one subscription."""
 
     def __init__(self):
-        self.table = MemoryTimetable()
-        self.spill = Mock(timetable=lambda _: self.table, available=True, failing_over=False, problem="")
+        self.table = MemoryRedisTable()
+        self.spill = Mock(redis_table=lambda _: self.table, available=True, failing_over=False, problem="")
         self.runtime = Mock()
 
     def subscription(self, state):
@@ -156,7 +156,7 @@ async def test_position_beyond_the_last_sample_cannot_be_acknowledged(node):
 
 
 async def test_only_the_retained_samples_of_a_discarded_resource_leave_redis():
-    table, retained = MemoryTimetable(), RetainedSamples(DeclarationSettings())
+    table, retained = MemoryRedisTable(), RetainedSamples(DeclarationSettings())
     async with running(RetainedWriter(table, retained, FakeClock())) as writer:
         for uri in ("/kept", "/discarded"):
             retained.keep(uri, SAMPLES, 1)

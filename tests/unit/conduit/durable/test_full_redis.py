@@ -15,7 +15,7 @@ from forebay.spill import SpillFullError
 from forebay.spill.errors import SpillDiskError
 from forebay.spill.pump import RETRY_DELAY
 from support.common.virtual_time import on_virtual_time
-from support.conduit.fake_archive import SIZE, STEP, FakeFullTimetable, running
+from support.conduit.fake_archive import SIZE, STEP, FakeFullRedisTable, running
 
 BUFFERED = 4
 """The samples that fit in memory."""
@@ -33,7 +33,7 @@ def numbers(first, end):
 
 @on_virtual_time
 async def test_nothing_is_dropped_while_redis_and_memory_have_room_for_it():
-    async with running(FakeFullTimetable(room=5)) as archive:
+    async with running(FakeFullRedisTable(room=5)) as archive:
         await archive.publish(5 + BUFFERED)
         assert await archive.stored() == numbers(0, 5)
         assert not archive.withheld
@@ -43,7 +43,7 @@ async def test_nothing_is_dropped_while_redis_and_memory_have_room_for_it():
 
 @on_virtual_time
 async def test_redis_is_filled_with_single_batches_before_any_is_dropped():
-    async with running(FakeFullTimetable(room=3)) as archive:
+    async with running(FakeFullRedisTable(room=3)) as archive:
         for _ in range(BUFFERED):
             archive.offer()
         assert (await archive.stored(), archive.dropped) == (numbers(0, 3), 0)
@@ -51,7 +51,7 @@ async def test_redis_is_filled_with_single_batches_before_any_is_dropped():
 
 @on_virtual_time
 async def test_overflow_replaces_the_oldest_samples_without_delaying_the_publisher():
-    async with running(FakeFullTimetable(room=5)) as archive:
+    async with running(FakeFullRedisTable(room=5)) as archive:
         began = time.monotonic()
         await archive.publish(30)
         assert time.monotonic() - began < RETRY_DELAY
@@ -63,7 +63,7 @@ async def test_overflow_replaces_the_oldest_samples_without_delaying_the_publish
 
 @on_virtual_time
 async def test_room_that_a_replacement_leaves_over_is_used_by_the_next():
-    async with running(FakeFullTimetable(room=6)) as archive:
+    async with running(FakeFullRedisTable(room=6)) as archive:
         for _ in range(6):
             archive.offer(18 * SIZE // 10)
             await asyncio.sleep(STEP)
@@ -75,7 +75,7 @@ async def test_room_that_a_replacement_leaves_over_is_used_by_the_next():
 
 @on_virtual_time
 async def test_burst_waits_for_the_replacement_instead_of_losing_its_newest_samples():
-    async with running(FakeFullTimetable(room=5)) as archive:
+    async with running(FakeFullRedisTable(room=5)) as archive:
         await archive.publish(6)
         assert not all(archive.offer() for _ in range(20))
         assert archive.dropped == 0
@@ -84,7 +84,7 @@ async def test_burst_waits_for_the_replacement_instead_of_losing_its_newest_samp
 
 @on_virtual_time
 async def test_sample_that_is_larger_than_the_buffer_does_not_stall_the_publisher():
-    async with running(FakeFullTimetable(room=0)) as archive:
+    async with running(FakeFullRedisTable(room=0)) as archive:
         began = time.monotonic()
         archive.offer(2 * BUFFERED * SIZE)
         await archive.publish(BUFFERED)
@@ -93,7 +93,7 @@ async def test_sample_that_is_larger_than_the_buffer_does_not_stall_the_publishe
 
 @on_virtual_time
 async def test_small_overflow_waits_for_the_next_attempt():
-    async with running(FakeFullTimetable(room=5)) as archive:
+    async with running(FakeFullRedisTable(room=5)) as archive:
         await archive.publish(20)
         await archive.stored()
         attempts = archive.table.attempts
@@ -105,7 +105,7 @@ async def test_small_overflow_waits_for_the_next_attempt():
 
 @on_virtual_time
 async def test_subscription_without_any_room_in_redis_keeps_the_newest_samples_in_memory():
-    async with running(FakeFullTimetable(room=0)) as archive:
+    async with running(FakeFullRedisTable(room=0)) as archive:
         await archive.publish(20)
         assert await archive.stored() == []
         archive.table.room = 100
@@ -115,7 +115,7 @@ async def test_subscription_without_any_room_in_redis_keeps_the_newest_samples_i
 
 @on_virtual_time
 async def test_acknowledged_samples_make_room_that_a_neighbor_cannot_take():
-    async with running(FakeFullTimetable(room=5)) as archive:
+    async with running(FakeFullRedisTable(room=5)) as archive:
         await archive.publish(6)
         archive.table.room = 0
         archive.offer()
@@ -126,7 +126,7 @@ async def test_acknowledged_samples_make_room_that_a_neighbor_cannot_take():
 @pytest.mark.parametrize("overflow", list(Overflow))
 @on_virtual_time
 async def test_acknowledgement_in_a_full_redis_is_applied_at_once(overflow):
-    async with running(FakeFullTimetable(room=5), overflow) as archive:
+    async with running(FakeFullRedisTable(room=5), overflow) as archive:
         await archive.publish(6)
         archive.table.fault = "conflict"
         await archive.subscription.acknowledge(archive.log.end)
@@ -139,7 +139,7 @@ async def test_acknowledgement_in_a_full_redis_is_applied_at_once(overflow):
 )
 @on_virtual_time
 async def test_disturbed_replacement_drops_only_what_it_has_replaced(fault, dropped):
-    async with running(FakeFullTimetable(room=5)) as archive:
+    async with running(FakeFullRedisTable(room=5)) as archive:
         archive.table.fault = fault
         await archive.publish(5 + BUFFERED + 1)
         assert (await archive.stored(), archive.dropped) == (numbers(dropped, archive.published), dropped)
@@ -148,7 +148,7 @@ async def test_disturbed_replacement_drops_only_what_it_has_replaced(fault, drop
 
 @on_virtual_time
 async def test_stopping_subscription_stores_the_newest_samples_in_place_of_the_oldest():
-    table = FakeFullTimetable(room=5)
+    table = FakeFullRedisTable(room=5)
     async with running(table) as archive:
         await archive.publish(7)
         archive.offer()
@@ -159,7 +159,7 @@ async def test_stopping_subscription_stores_the_newest_samples_in_place_of_the_o
 
 @on_virtual_time
 async def test_samples_that_a_stop_drops_are_still_counted_after_a_restart():
-    table = FakeFullTimetable(room=0)
+    table = FakeFullRedisTable(room=0)
     async with running(table) as archive:
         await archive.publish(2)
         await archive.stop()
@@ -172,7 +172,7 @@ async def test_samples_that_a_stop_drops_are_still_counted_after_a_restart():
 async def test_restart_repeats_no_position_although_the_clock_was_set_back(monkeypatch, is_full):
     wall = Mock(wraps=time, time_ns=lambda: hours * 3600 * 10**9)
     monkeypatch.setattr(subscription_log, "time", wall)
-    table, hours = FakeFullTimetable(room=2 if is_full else 100), 1
+    table, hours = FakeFullRedisTable(room=2 if is_full else 100), 1
     async with running(table) as archive:
         await archive.publish(3)
         hours = 2
@@ -189,7 +189,7 @@ async def test_restart_repeats_no_position_although_the_clock_was_set_back(monke
 
 @on_virtual_time
 async def test_own_limit_still_applies_while_redis_is_full():
-    table = FakeFullTimetable(room=5)
+    table = FakeFullRedisTable(room=5)
     async with running(table, max_samples=10) as archive:
         await archive.publish(6)
         archive.log.state.max_samples = 2
@@ -201,7 +201,7 @@ async def test_own_limit_still_applies_while_redis_is_full():
 
 @on_virtual_time
 async def test_blocking_subscription_withholds_acknowledgements_until_redis_has_room():
-    async with running(FakeFullTimetable(room=2), Overflow.BLOCK) as archive:
+    async with running(FakeFullRedisTable(room=2), Overflow.BLOCK) as archive:
         await archive.publish(3)
         waiting = asyncio.create_task(archive.subscription.stored())
         assert await archive.stored() == [0, 1]
@@ -214,7 +214,7 @@ async def test_blocking_subscription_withholds_acknowledgements_until_redis_has_
 
 @on_virtual_time
 async def test_publisher_stops_waiting_for_a_subscription_that_is_deleted():
-    async with running(FakeFullTimetable(room=0), Overflow.BLOCK) as archive:
+    async with running(FakeFullRedisTable(room=0), Overflow.BLOCK) as archive:
         await archive.publish(1)
         waiting = asyncio.create_task(archive.subscription.stored())
         await archive.subscription.delete(archive.running.cancel)
@@ -224,7 +224,7 @@ async def test_publisher_stops_waiting_for_a_subscription_that_is_deleted():
 
 @on_virtual_time
 async def test_blocking_subscription_drops_nothing_at_a_stop():
-    async with running(FakeFullTimetable(room=2), Overflow.BLOCK) as archive:
+    async with running(FakeFullRedisTable(room=2), Overflow.BLOCK) as archive:
         await archive.publish(3)
         with pytest.raises(SpillFullError):
             await archive.stop()
@@ -233,7 +233,7 @@ async def test_blocking_subscription_drops_nothing_at_a_stop():
 
 @on_virtual_time
 async def test_full_disk_replaces_no_stored_sample():
-    async with running(FakeFullTimetable(room=2)) as archive:
+    async with running(FakeFullRedisTable(room=2)) as archive:
         archive.table.error = SpillDiskError
         await archive.publish(10)
         with pytest.raises(SpillDiskError):
@@ -243,7 +243,7 @@ async def test_full_disk_replaces_no_stored_sample():
 
 @on_virtual_time
 async def test_outage_of_a_full_redis_does_not_delay_the_publisher():
-    async with running(FakeFullTimetable(room=2)) as archive:
+    async with running(FakeFullRedisTable(room=2)) as archive:
         await archive.publish(3)
         archive.spill.available = False
         assert all(archive.offer() for _ in range(20))
@@ -252,7 +252,7 @@ async def test_outage_of_a_full_redis_does_not_delay_the_publisher():
 @pytest.mark.parametrize("is_full", [False, True])
 @on_virtual_time
 async def test_publishers_wait_for_a_planned_failover_although_the_subscription_may_drop(is_full):
-    async with running(FakeFullTimetable(room=0 if is_full else 100)) as archive:
+    async with running(FakeFullRedisTable(room=0 if is_full else 100)) as archive:
         archive.spill.failing_over = True
         archive.table.is_failing = not is_full
         await archive.publish(1)
@@ -269,7 +269,7 @@ async def test_publishers_wait_for_a_planned_failover_although_the_subscription_
 @pytest.mark.parametrize("overflow", list(Overflow))
 @on_virtual_time
 async def test_blocking_subscription_warns_from_three_quarters_until_it_is_full(limit, overflow):
-    async with running(FakeFullTimetable(room=100), overflow, **limit) as archive:
+    async with running(FakeFullRedisTable(room=100), overflow, **limit) as archive:
         node = SimpleNamespace(durable=[("archive", archive.subscription)])
         warnings = {}
         while archive.published < 20:

@@ -10,7 +10,7 @@ from forebay.conduit.durable.subscription_log import SubscriptionLog
 from forebay.protocols.conduit.subscribers import Delivery
 from forebay.spill import SpillUnavailableError
 from support.common.virtual_time import on_virtual_time
-from support.conduit.fake_archive import STEP, FakeFullTimetable, running
+from support.conduit.fake_archive import STEP, FakeFullRedisTable, running
 
 SECOND = 1_000_000
 SAMPLE = Delivery(b"peer", 1, "/press", [b"reading"])
@@ -31,7 +31,7 @@ async def seconds_of(log):
 
 @on_virtual_time
 async def test_time_needs_no_space_unless_the_clock_was_set_back(clock):
-    table = FakeFullTimetable(room=100)
+    table = FakeFullRedisTable(room=100)
     async with running(table) as archive:
         for second in (1000, 1060, 500):
             clock[0] = second * SECOND
@@ -43,7 +43,7 @@ async def test_time_needs_no_space_unless_the_clock_was_set_back(clock):
 
 @on_virtual_time
 async def test_samples_that_wait_in_memory_keep_their_own_times(clock):
-    table = FakeFullTimetable(room=0)
+    table = FakeFullRedisTable(room=0)
     table.error = SpillUnavailableError
     async with running(table) as archive:
         await archive.publish(1)
@@ -57,7 +57,7 @@ async def test_samples_that_wait_in_memory_keep_their_own_times(clock):
 
 
 async def test_sample_that_is_numbered_again_keeps_its_time(clock):
-    table = FakeFullTimetable(room=100)
+    table = FakeFullRedisTable(room=100)
     late, other = SubscriptionLog(table, SubscriptionState()), SubscriptionLog(table, SubscriptionState())
     late.add([SAMPLE], clock[0])
     clock[0] = 2000 * SECOND
@@ -70,7 +70,7 @@ async def test_sample_that_is_numbered_again_keeps_its_time(clock):
 
 @on_virtual_time
 async def test_oldest_time_follows_the_acknowledgements(clock):
-    async with running(FakeFullTimetable(room=100)) as archive:
+    async with running(FakeFullRedisTable(room=100)) as archive:
         log = archive.log
         for second in (1000, 1060):
             clock[0] = second * SECOND

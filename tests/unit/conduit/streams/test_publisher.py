@@ -8,8 +8,8 @@ import pytest
 
 from forebay.conduit.spilling.spill_manager import SpillManager
 from forebay.conduit.streams.publisher import Publisher
-from forebay.protocols.conduit.conduits.waiters import Waiters
 from forebay.protocols.conduit.errors import UnknownPublisherError
+from forebay.protocols.conduit.reliability.waiters import Waiters
 from support.common.fake_clock import FakeClock, settle
 from support.conduit.fake_spilling import FakeSpool, FakeWindow, numbered
 

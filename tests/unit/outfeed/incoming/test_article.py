@@ -8,10 +8,10 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.errors import ArticleError
 from forebay.outfeed.incoming import article as module
 from forebay.outfeed.incoming.article import Article, ArticleLimits, message_id_problem, parse
-from forebay.outfeed.token import message_key
 from support.outfeed.articles import stuff, unstuff
 
 LIMITS = ArticleLimits()

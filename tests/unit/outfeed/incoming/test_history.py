@@ -12,11 +12,11 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.errors import HistoryFullError
 from forebay.outfeed.incoming.dates import DAY_MS
 from forebay.outfeed.incoming.history import DayFilter, History
 from forebay.outfeed.incoming.id_table import IdTable
-from forebay.outfeed.token import message_key
 from support.common.environment import examples
 from support.common.sync_recorder import recorded_syncs
 

@@ -4,8 +4,8 @@ import os
 
 import pytest
 
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.incoming.id_table import HEADER_BYTES, IdTable, TableDamagedError, halves
-from forebay.outfeed.token import message_key
 
 
 def keys(count: int, seed: int = 0) -> list[tuple[int, int]]:

@@ -4,12 +4,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.incoming.article import Article
 from forebay.outfeed.incoming.hashfeed import HashShare
 from forebay.outfeed.incoming.path_header import count_hops, sites
 from forebay.outfeed.incoming.routing import Ranges, Routing
 from forebay.outfeed.incoming.rules import PeerRules
-from forebay.outfeed.token import message_key
 
 
 def article(

@@ -2,7 +2,7 @@ import asyncio
 
 import pytest
 
-from forebay.feed_log.log_segment import SEGMENT_ENTRIES
+from forebay.feed_log_format.log_segment import SEGMENT_ENTRIES
 from forebay.msgstore.errors import DiskFullError, FormatError, StoreFailedError
 from forebay.outfeed.errors import LogFullError
 from forebay.outfeed.log import ownership_journal

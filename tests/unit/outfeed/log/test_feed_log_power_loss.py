@@ -9,7 +9,7 @@ from unittest.mock import patch
 
 import pytest
 
-from forebay.feed_log.log_segment import SEGMENT_ENTRIES, segment_name
+from forebay.feed_log_format.log_segment import SEGMENT_ENTRIES, segment_name
 from forebay.msgstore import RealDisk
 from forebay.msgstore.errors import MessageStoreError, StoreFailedError
 from forebay.outfeed.log import ownership_journal

@@ -3,9 +3,9 @@ import threading
 
 import pytest
 
+from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.log.outcome_files import OutcomeFiles, OutcomeLogSettings
 from forebay.outfeed.log.outcome_log import OutcomeLog
-from forebay.outfeed.token import Token
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
@@ -47,7 +47,7 @@ def test_each_outcome_is_written_as_one_json_line(disk):
 
 def test_special_characters_in_outcomes_are_json_escaped(disk):
     log = outcome_log(disk, 'grüße "test"'.encode())
-    log.add('100% "peer"\n', "rejected", "439 \\ 50%", [Token(b'<"\xff%d@x>', b"", 1, 2, 3, 0)])
+    log.add('100% "peer"\n', "rejected", "439 \\ 50%", [ArticleRef(b'<"\xff%d@x>', b"", 1, 2, 3, 0)])
     log.close()
     (line,) = lines(disk)
     assert line["peer"] == '100% "peer"\n'

@@ -1,6 +1,6 @@
 import pytest
 
-from forebay.feed_log.log_segment import Entry, encode, entries
+from forebay.feed_log_format.log_segment import Entry, encode, entries
 from forebay.outfeed.log.segment_index import SegmentIndex
 from support.outfeed.feed_logs import records
 

@@ -9,8 +9,8 @@ from unittest.mock import Mock, patch
 
 import pytest
 
-from forebay.feed_log.log_segment import SEGMENT_BITS, segment_name
-from forebay.feed_log.record_copies import GUARD, find_marker
+from forebay.feed_log_format.log_segment import SEGMENT_BITS, segment_name
+from forebay.feed_log_format.record_copies import GUARD, find_marker
 from forebay.msgstore import DiskFullError, MessageStore, Put, StoreFailedError, StoreSettings
 from forebay.msgstore.bodies.buffered_index import BufferedIndex
 from forebay.msgstore.bodies.garbage_collector import Collector
@@ -30,7 +30,7 @@ SMALL_FILES = StoreSettings(file_size=1500, reserve=0)
 def small_and_deterministic(monkeypatch):
     """Segments are short, and garbage is collected only when a test asks for it."""
     monkeypatch.setattr("forebay.outfeed.log.log_writer.SEGMENT_ENTRIES", SEGMENT_ENTRIES)
-    monkeypatch.setattr("forebay.feed_log.record_copies.SEGMENT_ENTRIES", SEGMENT_ENTRIES)
+    monkeypatch.setattr("forebay.feed_log_format.record_copies.SEGMENT_ENTRIES", SEGMENT_ENTRIES)
     monkeypatch.setattr("forebay.msgstore.bodies.writer.THROTTLE_TIMEOUT", 0)
     monkeypatch.setattr(Collector, "_run", lambda _: None)
 

@@ -2,10 +2,10 @@
 
 import pytest
 
+from forebay.outfeed.article_ref import decode
 from forebay.outfeed.peering import dead_letters
 from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.token import decode
 from forebay.spill import Kind, SpillFullError
 from support.outfeed.peerfeed_harness import MIN_DEFERRED_AGE, PeerfeedHarness
 

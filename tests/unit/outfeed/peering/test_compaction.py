@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.token import message_key
 from forebay.spill import Dropped, Kind
 from support.common.fake_clock import settle
 from support.common.power_loss import PowerLossDisk

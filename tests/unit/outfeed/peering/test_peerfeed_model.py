@@ -10,10 +10,10 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, rule
 
 from forebay.common.errors import UnavailableError
+from forebay.outfeed.article_ref import message_key
 from forebay.outfeed.peering import dead_letters
 from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.token import message_key
 from forebay.spill import Kind
 from support.common.environment import examples
 from support.common.fake_clock import settle

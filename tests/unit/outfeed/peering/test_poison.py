@@ -2,8 +2,8 @@
 
 import pytest
 
+from forebay.outfeed.article_ref import MAX_TRIES, decode
 from forebay.outfeed.peering.poison import MAX_CONSECUTIVE_FAILURES, MAX_SUSPECTS, DeadLetterPolicy, PoisonDetector
-from forebay.outfeed.token import MAX_TRIES, decode
 from support.outfeed.recording_feed import tokens
 
 

@@ -4,14 +4,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.feed_log.log_segment import SEGMENT_ENTRIES
+from forebay.feed_log_format.log_segment import SEGMENT_ENTRIES
+from forebay.outfeed.article_ref import decode
 from forebay.outfeed.peering import spool_supervisor as custody
 from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.peering.seq_set import SeqSet
 from forebay.outfeed.peering.spool_supervisor import SpoolInventory
 from forebay.outfeed.sending.feed import Outcome
-from forebay.outfeed.token import decode
 from forebay.spill import DeadLetter, Dropped, Entry, Kind, LeaseLostError
 from support.common.power_loss import PowerLossDisk
 from support.outfeed.peerfeed_harness import PeerfeedHarness

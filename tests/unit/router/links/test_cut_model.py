@@ -122,7 +122,7 @@ def check_threads_groups_and_routes(model):
         for group in GROUPS:
             members = [each for each in processes if group in each.groups]
             hops = {each.name if each.node is node else f"{each.node.switch.settings.router}@x" for each in members}
-            assert {outlet.name for outlet in switch.groups.outlets(group)} == hops
+            assert {output_queue.name for output_queue in switch.groups.output_queues(group)} == hops
     assert [list(node.switch.routes) for node in nodes] == [["y"], ["y"], ["y"], ["x"]]
 
 

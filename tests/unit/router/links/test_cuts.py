@@ -48,10 +48,10 @@ class Domain:
 
     def add_thread(self, index, since):
         switch = self.switches[index]
-        outlet = attach(switch)
-        switch.add_thread(ThreadRecord("b", since, outlet, "p", switch.settings.router, since))
+        output_queue = attach(switch)
+        switch.add_thread(ThreadRecord("b", since, output_queue, "p", switch.settings.router, since))
         self.settle()
-        return outlet
+        return output_queue
 
     @property
     def comments(self):
@@ -146,14 +146,14 @@ def test_stall_of_an_unreachable_thread_is_also_cleared_at_a_router_without_a_li
 @cuts
 def test_thread_that_ends_during_a_cut_leaves_no_name_group_or_alarm(seconds):
     domain = Domain(2)
-    outlet = attach(domain.switches[0], "b")
-    domain.switches[0].join("g", "b", outlet)
+    output_queue = attach(domain.switches[0], "b")
+    domain.switches[0].join("g", "b", output_queue)
     domain.raise_alarm(0, "stalled", ALARM_RECIPIENT_STALLED)
     domain.cut(seconds, (0, 1))
-    domain.switches[0].remove_thread("b", outlet)
+    domain.switches[0].remove_thread("b", output_queue)
     domain.connect((0, 1))
     other = domain.switches[1]
-    assert (other.registry.entries, list(other.groups.outlets("g")), domain.comments) == ({}, [], [[], []])
+    assert (other.registry.entries, list(other.groups.output_queues("g")), domain.comments) == ({}, [], [[], []])
 
 
 def test_only_the_latest_cleared_alarms_are_remembered(monkeypatch):

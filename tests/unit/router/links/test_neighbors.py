@@ -53,7 +53,7 @@ def test_thread_added_and_removed_between_syncs_is_not_replicated(make_router):
     one.switch.leave("g", "a", here)
     link.pump()
     assert not two.switch.registry.entries
-    assert not list(two.switch.groups.outlets("g"))
+    assert not list(two.switch.groups.output_queues("g"))
 
 
 def test_group_memberships_are_replicated_within_a_domain(make_router):
@@ -62,12 +62,12 @@ def test_group_memberships_are_replicated_within_a_domain(make_router):
     one.switch.join("g", "a", here)
     link = Link(one, two)
     link.pump()
-    assert list(two.switch.groups.outlets("g")) == [link.there.outlet]
+    assert list(two.switch.groups.output_queues("g")) == [link.there.output_queue]
     one.switch.leave("g", "a", here)
     one.switch.join("h", "b", here)
     link.pump()
-    assert not list(two.switch.groups.outlets("g"))
-    assert list(two.switch.groups.outlets("h")) == [link.there.outlet]
+    assert not list(two.switch.groups.output_queues("g"))
+    assert list(two.switch.groups.output_queues("h")) == [link.there.output_queue]
 
 
 def test_a_peer_learns_that_a_group_is_empty_after_its_member_has_left_and_rejoined(make_router):
@@ -79,10 +79,10 @@ def test_a_peer_learns_that_a_group_is_empty_after_its_member_has_left_and_rejoi
     one.switch.leave("g", "a", here)
     one.switch.join("g", "a", here)
     link.pump()
-    assert list(two.switch.groups.outlets("g")) == [link.there.outlet]
+    assert list(two.switch.groups.output_queues("g")) == [link.there.output_queue]
     one.switch.leave("g", "a", here)
     link.pump()
-    assert not list(two.switch.groups.outlets("g"))
+    assert not list(two.switch.groups.output_queues("g"))
 
 
 def test_routers_of_other_domains_learn_routes_but_not_threads(make_router):
@@ -138,7 +138,7 @@ def test_queued_parcels_are_rerouted_when_their_link_times_out(make_router):
     settle(direct, first, second)
     one.switch.parcels([parcel("b@z")], None)
     direct.cut()
-    assert one.switch.routes["z"] is first.here.outlet
+    assert one.switch.routes["z"] is first.here.output_queue
     for _ in range(40):
         one.clock.advance(0.1)
         one.neighbors.tick()
@@ -247,9 +247,9 @@ def test_link_to_self_a_duplicate_name_or_an_invalid_domain_is_refused(make_rout
 def test_newer_thread_is_evicted_on_a_name_conflict(make_router):
     one, two = make_router("r1", "x"), make_router("r2", "x")
     for router, since in ((one, 5), (two, 9)):
-        outlet = router.switch.outlet("p")
-        router.switch.outlets.add(outlet)
-        router.switch.add_thread(ThreadRecord("b", since, outlet, "p", router.switch.settings.router, since))
+        output_queue = router.switch.output_queue("p")
+        router.switch.output_queues.add(output_queue)
+        router.switch.add_thread(ThreadRecord("b", since, output_queue, "p", router.switch.settings.router, since))
     Link(one, two).pump()
     assert one.evicted == []
     assert two.evicted == [("b", True)]
@@ -354,7 +354,7 @@ def test_a_router_that_sends_as_a_thread_of_this_domain_raises_an_alarm(make_rou
     one, two = make_router("r1", "x"), make_router("r1", "y")
     there = attach(two.switch, "b")
     link = Link(one, two)
-    link.here.outlet.parcel(parcel("b@y", sender="c@y"))
+    link.here.output_queue.parcel(parcel("b@y", sender="c@y"))
     link.pump()
     assert there.take() is None
     assert [alarm.name for alarm in two.switch.alarms.raised()] == ["skal-protocol-wrong-sender"]
@@ -372,7 +372,7 @@ def test_only_a_small_request_or_reply_is_acknowledged_with_later_traffic(
     link = Link(one, two)
     link.pump()
     woken = []
-    link.there.outlet.wake = lambda: woken.append(True)
+    link.there.output_queue.wake = lambda: woken.append(True)
     one.switch.parcels([parcel(flags=flags, messages=bytes(size))], None)
     frame = link.here.take(clock.monotonic())
     link.there.handle(frame, clock.monotonic())

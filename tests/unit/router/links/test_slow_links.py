@@ -11,8 +11,8 @@ from forebay.protocols.router.endpoint.errors import DroppedError
 from forebay.protocols.router.flags import MULTICAST
 from forebay.protocols.router.skal import DROP_NO_NETWORK, OUTCOME_UNKNOWN
 from forebay.router.gateway.embedded import EmbeddedProcess
-from forebay.router.links.link_outlet import LinkOutlet
-from forebay.router.settings import OutletLimits
+from forebay.router.links.link_output_queue import LinkOutputQueue
+from forebay.router.settings import OutputQueueLimits
 from support.router.simulation import FakeThread, simulate
 from support.router.threads import Inbox
 from unit.router.switches import parcel
@@ -245,8 +245,8 @@ def test_a_load_balanced_message_that_no_member_of_another_domain_accepts_is_dro
 
 
 def test_only_a_probe_for_members_overtakes_the_backlog_of_its_sender():
-    outlet = LinkOutlet("peer", OutletLimits())
-    outlet.parcel(parcel(first=1, messages=bytes(1000)))
-    outlet.parcel(parcel(first=2, count=0, messages=b""))
-    outlet.parcel(parcel("g@x", first=3, count=0, flags=MULTICAST, messages=b""))
-    assert [each.first for each in outlet.take().parcels] == [3, 1, 2]
+    output_queue = LinkOutputQueue("peer", OutputQueueLimits())
+    output_queue.parcel(parcel(first=1, messages=bytes(1000)))
+    output_queue.parcel(parcel(first=2, count=0, messages=b""))
+    output_queue.parcel(parcel("g@x", first=3, count=0, flags=MULTICAST, messages=b""))
+    assert [each.first for each in output_queue.take().parcels] == [3, 1, 2]

@@ -6,8 +6,8 @@ from contextlib import asynccontextmanager
 import pytest
 
 from forebay.protocols.router.flags import MULTICAST
-from forebay.router.backlog import Backlog, Fate, ThreadId
-from forebay.router.outlet import Outlet
+from forebay.router.backlog import BroadcastBacklog, Fate, ThreadId
+from forebay.router.output_queue import OutputQueue
 from forebay.router.overflow import backlog_worker
 from forebay.router.overflow.overflow_pump import OverflowPump
 from forebay.router.overflow.overflow_queue import OverflowQueue
@@ -35,13 +35,13 @@ async def run_retries(redis):
     await redis.clock.run(2)
 
 
-def take(outlet):
-    return [each for freight in iter(outlet.take, None) for each in freight.parcels]
+def take(output_queue):
+    return [each for freight in iter(output_queue.take, None) for each in freight.parcels]
 
 
 async def forward(redis, backlog):
     """Connect the thread, and return what it gets before it has to confirm."""
-    backlog.process = Outlet("p", LIMITS)
+    backlog.process = OutputQueue("p", LIMITS)
     backlog.wake()
     await run_retries(redis)
     backlog.forward(backlog.process)
@@ -60,7 +60,7 @@ async def consume(redis, backlog):
 @asynccontextmanager
 async def served_backlog(redis):
     """Yield a new router's backlog of a disconnected thread. The router is killed at the end."""
-    backlog = Backlog(ThreadId("b@x", 1), LIMITS, is_adopted=True)
+    backlog = BroadcastBacklog(ThreadId("b@x", 1), LIMITS, is_adopted=True)
     running = asyncio.create_task(backlog_worker.BacklogWorker(backlog, MemorySpill(redis).spool("held")).run())
     await settle()
     try:
@@ -76,16 +76,16 @@ async def slow_thread(redis):
 
 
 @asynccontextmanager
-async def full_outlet(redis):
-    pump, outlet = OverflowPump(MemorySpill(redis), "r", redis.clock), Outlet("p", LIMITS)
-    outlet.parcel(parcel(messages=bytes(LIMITS.high)))
-    queue = pump.create_queue(outlet)
+async def full_output_queue(redis):
+    pump, output_queue = OverflowPump(MemorySpill(redis), "r", redis.clock), OutputQueue("p", LIMITS)
+    output_queue.parcel(parcel(messages=bytes(LIMITS.high)))
+    queue = pump.create_queue(output_queue)
     await queue.transfer()
 
     async def drain():
-        take(outlet)
+        take(output_queue)
         await run_retries(redis)
-        return [each.first for each in take(outlet)]
+        return [each.first for each in take(output_queue)]
 
     running = asyncio.create_task(pump.run())
     try:
@@ -99,7 +99,7 @@ def fill(put):
 
 
 @pytest.mark.parametrize("failure", FAILURES)
-@pytest.mark.parametrize("writer", [slow_thread, full_outlet])
+@pytest.mark.parametrize("writer", [slow_thread, full_output_queue])
 async def test_queued_parcels_are_delivered_in_order_after_a_failed_write(redis, writer, failure):
     async with writer(redis) as (put, drain):
         setattr(redis, *FAILURES[failure])
@@ -112,23 +112,26 @@ async def test_queued_parcels_are_delivered_in_order_after_a_failed_write(redis,
 
 
 async def test_refused_write_delays_neither_the_reads_of_its_queue_nor_other_queues(redis):
-    pump, outlets = OverflowPump(MemorySpill(redis), "r", redis.clock), [Outlet(name, LIMITS) for name in "ab"]
-    for outlet in outlets:
-        outlet.parcel(parcel(messages=bytes(LIMITS.high)))
-    large = pump.create_queue(outlets[0])
+    pump, output_queues = (
+        OverflowPump(MemorySpill(redis), "r", redis.clock),
+        [OutputQueue(name, LIMITS) for name in "ab"],
+    )
+    for output_queue in output_queues:
+        output_queue.parcel(parcel(messages=bytes(LIMITS.high)))
+    large = pump.create_queue(output_queues[0])
     running = asyncio.create_task(pump.run())
     redis.room = 2
     fill(large.put)
     await settle(200)
     assert "full" in pump.problem
     redis.room = 3
-    small = pump.create_queue(outlets[1])
+    small = pump.create_queue(output_queues[1])
     fill(small.put)
     await settle(200)
     assert (redis.room, small.usable, large.usable) == (0, True, False)
-    take(outlets[0])
+    take(output_queues[0])
     await settle(200)
-    assert [each.first for each in take(outlets[0])] == NUMBERS
+    assert [each.first for each in take(output_queues[0])] == NUMBERS
     await run_retries(redis)
     assert not pump.problem
     await cancel_and_wait(running)
@@ -180,36 +183,36 @@ async def test_starting_router_purges_only_the_overflow_of_its_earlier_incarnati
     assert await spill.owners() == others
 
 
-async def test_broadcast_is_not_refused_during_an_outage_while_its_outlet_has_memory_left(redis):
-    queue = OverflowPump(MemorySpill(redis), "r", redis.clock).create_queue(Outlet("p", LIMITS))
+async def test_broadcast_is_not_refused_during_an_outage_while_its_output_queue_has_memory_left(redis):
+    queue = OverflowPump(MemorySpill(redis), "r", redis.clock).create_queue(OutputQueue("p", LIMITS))
     fill(queue.put)
     queue.failed()
     assert not queue.put(parcel(first=len(NUMBERS) + 1))
     assert queue.put(parcel("news@x", flags=MULTICAST))
 
 
-async def test_overflow_stays_in_redis_until_its_outlet_has_taken_it(redis):
-    spill, outlet = MemorySpill(redis), Outlet("p", LIMITS)
-    queue = OverflowQueue(outlet, spill.spool("overflow"), lambda: None)
-    outlet.parcel(parcel(messages=bytes(LIMITS.high)))
+async def test_overflow_stays_in_redis_until_its_output_queue_has_taken_it(redis):
+    spill, output_queue = MemorySpill(redis), OutputQueue("p", LIMITS)
+    queue = OverflowQueue(output_queue, spill.spool("overflow"), lambda: None)
+    output_queue.parcel(parcel(messages=bytes(LIMITS.high)))
     numbers = range(1, 11)
     for number in numbers:
-        # The first one fills the outlet, so that others of its batch stay in the read buffer.
+        # The first one fills the output queue, so that others of its batch stay in the read buffer.
         assert queue.put(parcel(first=number, messages=bytes(LIMITS.high if number == 1 else 1)))
     await queue.transfer()
-    take(outlet)
+    take(output_queue)
     await queue.transfer()
     queue.lost()
     received = []
     for _ in numbers:
         await queue.transfer()
-        received += take(outlet)
+        received += take(output_queue)
     assert {each.first for each in received} == set(numbers)
 
 
 async def test_parcel_for_one_queue_causes_no_work_for_the_others(redis, monkeypatch):
     pump = OverflowPump(MemorySpill(redis), "r", redis.clock)
-    busy, *_ = [pump.create_queue(Outlet(name, LIMITS)) for name in "abc"]
+    busy, *_ = [pump.create_queue(OutputQueue(name, LIMITS)) for name in "abc"]
     served = set()
     monkeypatch.setattr(OverflowQueue, "check_lease", lambda queue: served.add(queue))
     running = asyncio.create_task(pump.run())

@@ -1,14 +1,14 @@
-"""An overflow queue whose outlet closes during a Redis write."""
+"""An overflow queue whose output queue closes during a Redis write."""
 
 from types import SimpleNamespace
 
-from forebay.router.outlet import Outlet
+from forebay.router.output_queue import OutputQueue
 from forebay.router.overflow.overflow_queue import OverflowQueue
-from forebay.router.settings import OutletLimits
+from forebay.router.settings import OutputQueueLimits
 from forebay.spill import Spool
 from unit.router.switches import parcel
 
-FULL = OutletLimits(high=1, low=1, limit=1, response=100)
+FULL = OutputQueueLimits(high=1, low=1, limit=1, response=100)
 NOTHING = SimpleNamespace(bytes=0, entries=0)
 
 
@@ -36,13 +36,13 @@ class SlowSpool:
         self.purged = True
 
 
-async def test_overflow_can_be_purged_after_its_outlet_closes_during_a_write():
-    spool, outlet = SlowSpool(), Outlet("p", FULL)
-    outlet.overflow = overflow = OverflowQueue(outlet, spool, lambda: None)
-    outlet.parcel(parcel())
+async def test_overflow_can_be_purged_after_its_output_queue_closes_during_a_write():
+    spool, output_queue = SlowSpool(), OutputQueue("p", FULL)
+    output_queue.overflow = overflow = OverflowQueue(output_queue, spool, lambda: None)
+    output_queue.parcel(parcel())
     for first in (1, 2):
         assert overflow.put(parcel(first=first))
-    spool.on_append = outlet.close
+    spool.on_append = output_queue.close
     await overflow.transfer()
     assert overflow.closed
     assert spool.unread == 2

@@ -7,11 +7,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.feed_log.log_segment import SLOT_MASK, LogRecord, encode, entries
+from forebay.feed_log_format.log_segment import SLOT_MASK, LogRecord, encode, entries
 from forebay_spark.sources.log_columns import parse_columns
 
 if TYPE_CHECKING:
-    from forebay.feed_log.frames import Gap
+    from forebay.feed_log_format.frames import Gap
 
 RECORDS = st.lists(
     st.builds(

@@ -6,8 +6,8 @@ import pytest
 
 from forebay.msgstore.queue_index import marks as marks_module
 from forebay.msgstore.queue_index.marks import QueueMarks
-from forebay.store.queueing.publishing import dedup, gaps
-from forebay.store.queueing.publishing.dedup import PublisherSequences
+from forebay.store.queueing.publishing import gaps, publisher_sequences
+from forebay.store.queueing.publishing.publisher_sequences import PublisherSequences
 
 
 def commit(numbers, marks):
@@ -57,7 +57,7 @@ def test_messages_routed_to_other_queues_create_no_dedup_gaps():
 
 
 def test_the_least_recent_publisher_is_forgotten_with_its_gaps(monkeypatch):
-    for module in (dedup, marks_module):
+    for module in (publisher_sequences, marks_module):
         monkeypatch.setattr(module, "MAX_MARKS", 2)
     marks = QueueMarks()
     numbers = restarted(marks)
@@ -72,7 +72,7 @@ def test_the_least_recent_publisher_is_forgotten_with_its_gaps(monkeypatch):
 @pytest.mark.parametrize("remembered", [4, 2048])
 @pytest.mark.parametrize("seed", range(10))
 def test_unordered_numbers_are_duplicates_only_if_they_were_stored(monkeypatch, seed, remembered):
-    monkeypatch.setattr(dedup, "REMEMBERED_RUNS", remembered)
+    monkeypatch.setattr(publisher_sequences, "REMEMBERED_RUNS", remembered)
     rng, marks, stored = random.Random(seed), QueueMarks(), set()
     sequences = restarted(marks)
     for _ in range(60):
@@ -101,7 +101,7 @@ def test_sparse_numbers_leave_a_bounded_number_of_marks(ordered, max_marks):
 
 
 @pytest.mark.slow_except("0-600-limit0", "0-600-limit1")
-@pytest.mark.parametrize("limit", [(dedup, "REMEMBERED_RUNS", 20), (gaps, "MAX_GAPS", 44)])
+@pytest.mark.parametrize("limit", [(publisher_sequences, "REMEMBERED_RUNS", 20), (gaps, "MAX_GAPS", 44)])
 @pytest.mark.parametrize("span", [600, 1 << 60])
 @pytest.mark.parametrize("seed", range(3))
 def test_the_latest_numbers_are_remembered_whatever_their_values(monkeypatch, seed, span, limit):

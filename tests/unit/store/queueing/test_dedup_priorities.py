@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.store.queueing.publishing.dedup import PublisherSequences
+from forebay.store.queueing.publishing.publisher_sequences import PublisherSequences
 from support.common.power_loss import PowerLossDisk
 from support.store.backing_queues import Stores
 

@@ -3,10 +3,10 @@
 import pytest
 
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.queueing.publishing.batch_routing import fanouts
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.numbering import NumberedRun, Numbering
-from forebay.store.queueing.publishing.router import fanouts
 
 
 def incoming_batch(*messages, publisher="", first=0, **options):

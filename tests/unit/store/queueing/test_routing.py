@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.store.queueing.publishing import routing, topology
-from forebay.store.queueing.publishing.routing import RoutingTable
+from forebay.store.queueing.publishing import binding_trie, topology
+from forebay.store.queueing.publishing.binding_trie import RoutingTable
 
 WORDS = st.sampled_from(["a", "b", "*", "#"])
 PATTERNS = st.lists(WORDS, min_size=1, max_size=6).map(".".join)
@@ -68,9 +68,9 @@ def test_removed_patterns_no_longer_match_and_leave_no_nodes(patterns, address):
     assert routes._root.children == {}
 
 
-@pytest.mark.parametrize("step", [1, 3, routing.WORDS_PER_STEP])
+@pytest.mark.parametrize("step", [1, 3, binding_trie.WORDS_PER_STEP])
 def test_result_does_not_depend_on_how_many_words_are_matched_together(step, monkeypatch):
-    monkeypatch.setattr(routing, "WORDS_PER_STEP", step)
+    monkeypatch.setattr(binding_trie, "WORDS_PER_STEP", step)
     source = random.Random(step)
 
     def words(choices, longest):
@@ -86,7 +86,9 @@ def test_result_does_not_depend_on_how_many_words_are_matched_together(step, mon
 def test_each_node_is_visited_once_however_many_words_can_lead_to_it(monkeypatch):
     routes, visits = RoutingTable(), []
     routes.bind({"q": ["#." + ".".join("a" * 50)]})
-    children = routing._Node.children
-    monkeypatch.setattr(routing._Node, "children", property(lambda node: visits.append(node) or children.__get__(node)))
-    assert routes.queues(".".join("a" * 2 * routing.WORDS_PER_STEP)) == ("q",)
+    children = binding_trie._Node.children
+    monkeypatch.setattr(
+        binding_trie._Node, "children", property(lambda node: visits.append(node) or children.__get__(node))
+    )
+    assert routes.queues(".".join("a" * 2 * binding_trie.WORDS_PER_STEP)) == ("q",)
     assert len(visits) <= 2 * len(set(visits))

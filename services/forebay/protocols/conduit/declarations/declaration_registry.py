@@ -47,13 +47,13 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
     from random import Random
 
-    from forebay.protocols.conduit.conduits.item_encoder import Unnumbered
-    from forebay.protocols.conduit.conduits.publisher import PublisherSettings
     from forebay.protocols.conduit.declarations.resource_definer import Definition
     from forebay.protocols.conduit.declarations.resources import IdResolver
     from forebay.protocols.conduit.declarations.routing_table import SampleTargets
     from forebay.protocols.conduit.declarations.settings import DeclarationSettings
     from forebay.protocols.conduit.device import Device
+    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
+    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.subscribers import Recipients, Subscription
     from forebay.protocols.conduit.wire.messages import NumberedMessage, WriteData

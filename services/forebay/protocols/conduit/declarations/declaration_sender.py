@@ -33,13 +33,13 @@ from forebay.protocols.conduit.wire.messages import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
-    from forebay.protocols.conduit.conduits.barrier import Barrier
     from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
     from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
     from forebay.protocols.conduit.declarations.resource_definer import Definition
     from forebay.protocols.conduit.declarations.routing_table import RoutingTable
     from forebay.protocols.conduit.declarations.settings import DeclarationSettings
     from forebay.protocols.conduit.device import Device
+    from forebay.protocols.conduit.reliability.barrier import Barrier
     from forebay.protocols.conduit.wire.messages import Declaration
 
 POLL_INTERVAL = 0.005

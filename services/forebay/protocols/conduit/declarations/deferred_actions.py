@@ -15,9 +15,9 @@ from forebay.protocols.conduit.wire.messages import Declare
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
-    from forebay.protocols.conduit.conduits.barrier import Barrier
-    from forebay.protocols.conduit.conduits.item_encoder import Unnumbered
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
+    from forebay.protocols.conduit.reliability.barrier import Barrier
+    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.session.problems import ProblemKind
     from forebay.protocols.conduit.subscribers import Guard

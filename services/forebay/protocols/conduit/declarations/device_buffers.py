@@ -34,11 +34,11 @@ from forebay.protocols.conduit.wire.messages import (
 if TYPE_CHECKING:
     from threading import RLock
 
-    from forebay.protocols.conduit.conduits.item_encoder import Unnumbered
     from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost
     from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
     from forebay.protocols.conduit.declarations.settings import DeclarationSettings
     from forebay.protocols.conduit.device import Device
+    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.subscribers import Delivery
     from forebay.protocols.conduit.wire.messages import Declaration, Period

@@ -26,8 +26,6 @@ from forebay.protocols.conduit.wire.properties import Durability
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from forebay.protocols.conduit.conduits.barrier import Barrier
-    from forebay.protocols.conduit.conduits.publisher import PublisherSettings
     from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
     from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
     from forebay.protocols.conduit.declarations.peer_declarations import RemoteSubscription
@@ -35,6 +33,8 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.routing_table import RoutingTable
     from forebay.protocols.conduit.declarations.settings import DeclarationSettings
     from forebay.protocols.conduit.device import Right
+    from forebay.protocols.conduit.reliability.barrier import Barrier
+    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
     from forebay.protocols.conduit.subscribers import Subscription
 
 POLL_INTERVAL = 0.002

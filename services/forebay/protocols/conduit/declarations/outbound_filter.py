@@ -29,11 +29,11 @@ from forebay.protocols.conduit.wire.messages import (
 )
 
 if TYPE_CHECKING:
-    from forebay.protocols.conduit.conduits.item_encoder import Unnumbered
     from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
     from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
     from forebay.protocols.conduit.declarations.resources import IdResolver
     from forebay.protocols.conduit.device import Device
+    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
     from forebay.protocols.conduit.wire.messages import Declaration
 
 

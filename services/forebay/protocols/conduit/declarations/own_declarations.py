@@ -39,11 +39,11 @@ from forebay.protocols.conduit.wire.messages import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from forebay.protocols.conduit.conduits.publisher import PublisherSettings
     from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
     from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
     from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner
     from forebay.protocols.conduit.declarations.routing_table import RoutingTable, SampleTargets
+    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
     from forebay.protocols.conduit.subscribers import Subscription
     from forebay.protocols.conduit.wire.messages import Declaration, Period
 

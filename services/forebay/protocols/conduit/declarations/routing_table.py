@@ -6,10 +6,10 @@ from math import inf
 from threading import RLock
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
-from forebay.protocols.conduit.conduits.discards import LOCAL
 from forebay.protocols.conduit.declarations.durable_patterns import DurablePatterns
 from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
 from forebay.protocols.conduit.declarations.resources import OWN, IdResolver, QosUsage
+from forebay.protocols.conduit.reliability.discards import LOCAL
 from forebay.protocols.conduit.subscribers import Recipients
 from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.uri.pattern import matches

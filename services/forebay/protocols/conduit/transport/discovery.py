@@ -12,7 +12,7 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.common.library_log import LibraryLogger
-from forebay.protocols.conduit.conduits.publisher import Congestion
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from forebay.protocols.conduit.unmatched import REMEDY
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
 

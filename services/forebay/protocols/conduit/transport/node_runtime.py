@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from forebay.protocols.conduit.audience import Audience
-    from forebay.protocols.conduit.conduits.publisher import Write
     from forebay.protocols.conduit.listener import Listener
+    from forebay.protocols.conduit.reliability.publisher import Write
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.settings import NodeSettings
     from forebay.protocols.conduit.transport.endpoints import Endpoint

@@ -10,9 +10,9 @@ from ipaddress import ip_address
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.conduits.barrier import Barrier
-from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.datagram_dispatcher import group_into_bursts
+from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.transport.membership import Membership
 from forebay.protocols.conduit.transport.network_watch import CHECK_INTERVAL, NetworkWatch
@@ -24,9 +24,9 @@ from forebay.protocols.conduit.wire.locators import Locator
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
 
-    from forebay.protocols.conduit.conduits.publisher_route import Receipt
     from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
     from forebay.protocols.conduit.node import Node as Core
+    from forebay.protocols.conduit.reliability.publisher_route import Receipt
     from forebay.protocols.conduit.transport.settings import TransportSettings
 
 MAX_PAUSE = 0.05

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
+    from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 
 
 async def until_clear(find_obstacle: Callable[[], Obstacle | None], interruption: Waiters) -> None:

@@ -1,4 +1,4 @@
-"""Asks the router to buffer broadcasts for a Router thread (message endpoint) that cannot keep up.
+"""Asks the router to buffer broadcasts for a Router thread that cannot keep up.
 
 This requires a router that can spill messages to Redis.
 """
@@ -10,18 +10,18 @@ from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 
 
 class BroadcastFlow:
-    """Tracks a process's named threads that are so far behind that the router buffers their broadcasts."""
+    """Tracks a process's Router threads that are so far behind that the router buffers their broadcasts."""
 
     def __init__(self, outgoing: RequestBuffer) -> None:
         self.router_holds = False
-        """Whether the router can buffer the broadcasts for a named thread that has fallen behind."""
+        """Whether the router can buffer the broadcasts for a Router thread that has fallen behind."""
         self.with_backlog: set[Mailbox] = set()
         """The Router threads that may still have buffered broadcasts waiting, in the router's memory or in Redis."""
         self._outgoing = outgoing
         self._held: set[Mailbox] = set()
 
     def restart(self, *, router_holds: bool) -> None:
-        """After a reconnect, ask the router again to buffer the broadcasts for slow named threads.
+        """After a reconnect, ask the router again to buffer the broadcasts for slow Router threads.
 
         `router_holds` is whether the new router can do that.
         """
@@ -33,7 +33,7 @@ class BroadcastFlow:
             self._outgoing.hold_broadcasts(thread.name, hold=True)
 
     def received_held(self, parcel: pb.Parcel, thread: Mailbox) -> None:
-        """Handle a batch of broadcasts that the router had buffered for a slow named thread.
+        """Handle a batch of broadcasts that the router had buffered for a slow Router thread.
 
         Acknowledge it if required. An empty batch means that the router has no more.
         """
@@ -45,7 +45,7 @@ class BroadcastFlow:
             self.with_backlog.discard(thread)
 
     def forget(self, thread: Mailbox) -> None:
-        """Stop tracking the buffered broadcasts of a Router thread (message endpoint) that has ended."""
+        """Stop tracking the buffered broadcasts of a Router thread that has ended."""
         self._held.discard(thread)
         self.with_backlog.discard(thread)
 

@@ -79,7 +79,7 @@ class BroadcastGaps:
             stream.is_interrupted = True
 
     def forget(self, group: str) -> None:
-        """Forget the broadcast sequence numbers of a group that a named thread has left.
+        """Forget the broadcast sequence numbers of a group that a Router thread has left.
 
         The process may no longer receive that group's broadcasts.
         """

@@ -1,4 +1,4 @@
-"""Delivers what a client process receives from its router to its named threads (message endpoints)."""
+"""Delivers what a client process receives from its router to its Router threads."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable
@@ -63,7 +63,7 @@ class DispatchHost(ProbeHost, Protocol):
 
 
 class InboundDispatcher:
-    """Passes incoming messages, flow control signals, receipts and crash notices to named threads."""
+    """Passes incoming messages, flow control signals, receipts and crash notices to Router threads."""
 
     def __init__(self, process: DispatchHost) -> None:
         self.broadcasts = BroadcastFlow(process.outgoing)
@@ -89,7 +89,7 @@ class InboundDispatcher:
     def reconnected(self, *, router_holds: bool) -> None:
         """After a reconnect to a router, start counting missed broadcasts and restore their buffering.
 
-        `router_holds` is whether that router can buffer broadcasts for a named thread (message endpoint) that has
+        `router_holds` is whether that router can buffer broadcasts for a Router thread that has
         fallen behind. If it can, the requests for buffering are sent again. If not, the broadcasts that such threads
         are known to have missed are reported as lost.
         """
@@ -469,7 +469,7 @@ class InboundDispatcher:
         thread.gate.received(outbox)
 
     def _obituary(self, obituary: pb.Obituary) -> None:
-        """Handle a crash notice: stop waiting for the crashed named threads, and fail the messages to them.
+        """Handle a crash notice: stop waiting for the crashed Router threads, and fail the messages to them.
 
         The sequence numbers received from them are kept, because a process that was only disconnected comes back and
         retransmits.
@@ -488,5 +488,5 @@ class InboundDispatcher:
             thread.notify(event)
 
     def forget(self, address: str) -> None:
-        """Forget the sequence numbers of the messages received for a named thread that has ended."""
+        """Forget the sequence numbers of the messages received for a Router thread that has ended."""
         self._sequences.forget_recipient(address)

@@ -1,4 +1,4 @@
-"""Flow control for one Router thread (message endpoint), which pauses while a recipient is full.
+"""Flow control for one Router thread, which pauses while a recipient is full.
 
 The thread also pauses while it has too many unacknowledged messages, that is, while a send window is full. A full
 recipient sends the signal xoff, and sends xon when it has room again. Because xon can be lost, the paused sender
@@ -78,7 +78,7 @@ class SendWindow(Protocol):
 
 @dataclass(slots=True)
 class Wait:
-    """One reason why a named thread may not send: a full recipient or a full send window.
+    """One reason why a Router thread may not send: a full recipient or a full send window.
 
     Times are monotonic seconds.
     """
@@ -107,7 +107,7 @@ class Wait:
 
 
 class FlowGate:
-    """Pauses a named thread (message endpoint) while its recipients are full, and resumes it afterwards.
+    """Pauses a Router thread while its recipients are full, and resumes it afterwards.
 
     Resuming wakes its handler and the callers of `drain`.
     """
@@ -144,7 +144,7 @@ class FlowGate:
         `ROUTER` stands for the router.
         """
         self.cycle_senders: set[str] = set()
-        """The addresses of the senders that wait for this named thread as part of a deadlock.
+        """The addresses of the senders that wait for this Router thread as part of a deadlock.
 
         The set is empty unless this thread must send to a full queue to break that deadlock.
         """

@@ -1,4 +1,4 @@
-"""`OutboxRegistry`: the sent but unacknowledged messages of all named threads of a process."""
+"""`OutboxRegistry`: the sent but unacknowledged messages of all Router threads of a process."""
 
 from collections.abc import Container
 
@@ -12,7 +12,7 @@ OwnedOutbox = tuple[Outbox, OutcomeReporter]
 
 
 class OutboxRegistry:
-    """The send buffers (outboxes) and load balancers of all named threads of a process, even ended ones."""
+    """The send buffers (outboxes) and load balancers of all Router threads of a process, even ended ones."""
 
     def __init__(self, outgoing: RequestBuffer, settings: OutboxSettings) -> None:
         self.balancers: dict[int, tuple[Balancer, OutcomeReporter]] = {}
@@ -72,7 +72,7 @@ class OutboxRegistry:
             balancer.tick(now)
 
     def prune(self) -> None:
-        """Remove the empty send buffers and load balancers of the named threads that have ended.
+        """Remove the empty send buffers and load balancers of the Router threads that have ended.
 
         A thread keeps all of them while one of its load balancers has unfinished messages.
         """
@@ -85,7 +85,7 @@ class OutboxRegistry:
                 self.remove(outbox)
 
     def abandon(self, failure: Failure, senders: Container[OutcomeReporter] | None = None) -> None:
-        """Fail all unacknowledged messages of the named threads in `senders`, by default of all threads.
+        """Fail all unacknowledged messages of the Router threads in `senders`, by default of all threads.
 
         Nothing then waits for their acknowledgements.
         """

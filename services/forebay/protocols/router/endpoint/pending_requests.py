@@ -1,4 +1,4 @@
-"""Tracks the requests that a named thread has sent, until they are answered, fail or expire."""
+"""Tracks the requests that a Router thread has sent, until they are answered, fail or expire."""
 
 import asyncio
 import secrets

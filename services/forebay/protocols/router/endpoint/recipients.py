@@ -1,4 +1,4 @@
-"""The send state of one named thread for each of its recipients: a send buffer or a load balancer."""
+"""The send state of one Router thread for each of its recipients: a send buffer or a load balancer."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -107,7 +107,7 @@ class _Group(Recipient):
 
 
 class RecipientTable:
-    """The recipients to which one named thread has sent messages, by address."""
+    """The recipients to which one Router thread has sent messages, by address."""
 
     def __init__(self, thread: OutcomeReporter, process: SenderHost, requests: PendingRequests) -> None:
         self._requests = requests

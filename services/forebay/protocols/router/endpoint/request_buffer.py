@@ -151,7 +151,7 @@ class RequestBuffer:
             self.wake()
 
     def birth(self, name: str, incarnation: int, *, has_backlog: bool = False) -> None:
-        """Queue a request for the router to register a Router thread (message endpoint) under `name`."""
+        """Queue a request for the router to register a Router thread under `name`."""
         self._births.append(pb.Birth(name=name, incarnation=incarnation, has_backlog=has_backlog))
         self.wake()
 
@@ -166,7 +166,7 @@ class RequestBuffer:
         self.death(name)
 
     def death(self, name: str) -> None:
-        """Queue a request for the router to unregister the Router thread (message endpoint) `name`."""
+        """Queue a request for the router to unregister the Router thread `name`."""
         self._deaths.append(name)
         self.wake()
 

@@ -1,4 +1,4 @@
-"""`Sender`: the sending half of a named thread (message endpoint)."""
+"""`Sender`: the sending half of a Router thread."""
 
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
@@ -37,7 +37,7 @@ class Run(NamedTuple):
 
 
 class Sender(OutcomeReporter):
-    """The sending half of a named thread.
+    """The sending half of a Router thread.
 
     It passes each message to a local recipient, a send buffer or a load balancer.
     """

@@ -1,4 +1,4 @@
-"""The lifecycle states of a Router thread (a named message endpoint), and what each state accepts.
+"""The lifecycle states of a Router thread, and what each state accepts.
 
 - RUNNING: The thread is registered, and accepts all messages.
 - MOVING: The thread serves a `Subscribe` stream, and its router is shutting down. The stream stays open because an
@@ -39,7 +39,7 @@ from forebay.protocols.router import flags
 
 
 class ThreadState(IntEnum):
-    """The lifecycle states of a Router thread (message endpoint), in order from running to ended."""
+    """The lifecycle states of a Router thread, in order from running to ended."""
 
     RUNNING = auto()
     MOVING = auto()

@@ -1,4 +1,4 @@
-"""Detects deadlocks among Router threads (message endpoints) that wait for each other's full queues.
+"""Detects deadlocks among Router threads that wait for each other's full queues.
 
 A paused thread regularly sends a probe to each recipient that it is waiting for. The recipient answers that it is
 working, and forwards the probe to the threads that it is waiting for in turn. If a probe returns to the thread that
@@ -49,7 +49,7 @@ class ProbeHost(ThreadHost, Protocol):
 
 
 class WaitProbes:
-    """Sends and handles the probes that detect deadlocks among named threads (message endpoints)."""
+    """Sends and handles the probes that detect deadlocks among Router threads."""
 
     def __init__(self, process: ProbeHost) -> None:
         self._process = process
@@ -95,7 +95,7 @@ class WaitProbes:
             self._forward(thread, signal)
 
     def _answer(self, thread: Thread, sender: str) -> None:
-        """Tell a paused sender that this named thread is still working, and how long it has been stalled.
+        """Tell a paused sender that this Router thread is still working, and how long it has been stalled.
 
         The duration is left out while the handler is within its `handler_limit`, or if this thread is itself paused by
         a recipient that may have stalled.

@@ -11,7 +11,7 @@ from forebay.store.mqtt.backlogs.feed import Delivery, Reader
 from forebay.store.mqtt.backlogs.message_log import MessageLog
 
 
-class Backlog:
+class SessionBacklog:
     """A session's unsent QoS 1 and 2 messages.
 
     They are kept as read positions in feeds, the per-filter message lists that subscribers share. So the backlog itself

@@ -7,8 +7,8 @@ from forebay.store.broker.mqtt_log import MQTT_LOG
 from forebay.store.mqtt.backlogs.backlog_space import BacklogSpace
 from forebay.store.mqtt.wire.errors import MqttError
 from forebay.store.queueing.publishing.admission import Admission
+from forebay.store.queueing.publishing.batch_routing import Admitted
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
-from forebay.store.queueing.publishing.router import Admitted
 
 
 class LogAdmission:

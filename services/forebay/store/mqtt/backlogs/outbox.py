@@ -8,7 +8,7 @@ from collections.abc import Container
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.store.mqtt.backlogs.backlog import Backlog
+from forebay.store.mqtt.backlogs.backlog import SessionBacklog
 from forebay.store.mqtt.backlogs.feed import Delivery
 from forebay.store.mqtt.backlogs.message_log import CACHED_BYTES, MessageLog
 from forebay.store.mqtt.records import Progress
@@ -42,7 +42,7 @@ class Outbox:
     )
 
     def __init__(self, log: MessageLog, cursor: int = 0, last_id: int = 0) -> None:
-        self.backlog = Backlog(log, cursor)
+        self.backlog = SessionBacklog(log, cursor)
         self.last_id = last_id
         self.in_flight: dict[int, Delivery | None] = {}
         """The unacknowledged deliveries by packet identifier, oldest first.

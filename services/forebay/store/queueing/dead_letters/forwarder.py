@@ -19,9 +19,9 @@ from forebay.store.queueing.dead_letters.decision import (
 )
 from forebay.store.queueing.dead_letters.forwarded import Forwarded
 from forebay.store.queueing.publishing import delayed_routes
+from forebay.store.queueing.publishing.batch_routing import Admitted, MessageRouter, Shares, fanouts
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
-from forebay.store.queueing.publishing.router import Admitted, MessageRouter, Shares, fanouts
 from forebay.store.queueing.publishing.topology import DELAYED, TOPIC_EXCHANGE
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec

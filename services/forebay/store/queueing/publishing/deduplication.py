@@ -16,9 +16,9 @@ from collections.abc import Callable, Mapping, Sequence, Set
 from dataclasses import replace
 
 from forebay.store.queueing.publishing.admission import Admission
-from forebay.store.queueing.publishing.dedup import PublisherSequences
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.message_ids import MessageIds
+from forebay.store.queueing.publishing.publisher_sequences import PublisherSequences
 
 
 class Deduplication:

@@ -7,9 +7,9 @@ from typing import Any, NamedTuple
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.properties import Properties
+from forebay.store.queueing.publishing.binding_trie import RoutingTable
 from forebay.store.queueing.publishing.consistent_hash import HashRings, weight_of
 from forebay.store.queueing.publishing.header_index import HeaderIndex
-from forebay.store.queueing.publishing.routing import RoutingTable
 
 MATCH_MODES = ("all", "any", "all-with-x", "any-with-x")
 CONSISTENT_HASH = "x-consistent-hash"

@@ -6,7 +6,7 @@ from enum import Enum, auto
 from math import inf
 
 from forebay.conduit.durable.formats import Overflow
-from forebay.protocols.conduit.conduits.discards import LOCAL
+from forebay.protocols.conduit.reliability.discards import LOCAL
 from forebay.protocols.conduit.wire.messages import DiscardAck
 from support.store.simulation.loop import PROCESS
 

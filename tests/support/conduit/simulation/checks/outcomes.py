@@ -15,8 +15,8 @@ from math import inf
 from forebay.client.conduit.publisher import Publisher as EmbeddedPublisher
 from forebay.conduit.streams.publish_stream import PublishStream
 from forebay.conduit.streams.publisher import Publisher as NodePublisher
-from forebay.protocols.conduit.conduits.discards import RangeSet
-from forebay.protocols.conduit.conduits.publisher import Congestion
+from forebay.protocols.conduit.reliability.discards import RangeSet
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from support.conduit.simulation.checks.facts import Fate
 from support.conduit.simulation.checks.watching import Checks, watches
 

@@ -13,9 +13,9 @@ from forebay.client.conduit import Subscription
 from forebay.conduit.durable.subscription import DurableSubscription
 from forebay.conduit.streams.subscriber_queue import Slow, SubscriberQueue
 from forebay.protocols.conduit import loopback
-from forebay.protocols.conduit.conduits import receive_manager
-from forebay.protocols.conduit.conduits.discards import LOCAL
 from forebay.protocols.conduit.datagram_dispatcher import DatagramDispatcher
+from forebay.protocols.conduit.reliability import receive_manager
+from forebay.protocols.conduit.reliability.discards import LOCAL
 from support.conduit.simulation.checks.facts import Fate
 from support.conduit.simulation.checks.watching import Checks, watches
 from support.store.simulation.loop import PROCESS

@@ -8,12 +8,12 @@
 
 from collections import Counter, defaultdict
 
-from forebay.protocols.conduit.conduits.discards import LOCAL, DiscardTally, RangeSet
-from forebay.protocols.conduit.conduits.receipts import Origin
-from forebay.protocols.conduit.conduits.transmit import TransmitConduit
-from forebay.protocols.conduit.conduits.transmit_manager import TransmitManager
-from forebay.protocols.conduit.conduits.writer import ConduitWriter
 from forebay.protocols.conduit.publisher_manager import PublisherManager
+from forebay.protocols.conduit.reliability.discards import LOCAL, DiscardTally, RangeSet
+from forebay.protocols.conduit.reliability.receipts import Origin
+from forebay.protocols.conduit.reliability.transmit import TransmitConduit
+from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
+from forebay.protocols.conduit.reliability.writer import ConduitWriter
 from support.conduit.simulation.checks.facts import Channel, Fate
 from support.conduit.simulation.checks.watching import Checks, watches
 from support.store.simulation.loop import PROCESS

@@ -2,13 +2,13 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.barrier import Barrier
-from forebay.protocols.conduit.conduits.transmit_manager import TransmitManager
 from forebay.protocols.conduit.declarations import retiring_resources
 from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
 from forebay.protocols.conduit.declarations.outbound_filter import OutboundFilter
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.device import Right
+from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
 from unit.protocols.conduit.access.plant import Plant, device
 
 FEW, MANY = 4, 12

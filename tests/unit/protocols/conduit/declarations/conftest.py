@@ -2,9 +2,9 @@ from random import Random
 
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import PublisherSettings
 from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+from forebay.protocols.conduit.reliability.publisher import PublisherSettings
 from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.subscribers import Subscription
 from forebay.protocols.conduit.wire.messages import Declare

@@ -2,12 +2,12 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import MAX_BLOCKED
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.declarations.resources import OWN
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.errors import InvalidUriError, SampleTooLargeError, WindowFullError
 from forebay.protocols.conduit.loopback import MAX_SAMPLES
+from forebay.protocols.conduit.reliability.publisher import MAX_BLOCKED
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.wire.extras import Extra, Extras
 from forebay.protocols.conduit.wire.messages import (
     Commit,

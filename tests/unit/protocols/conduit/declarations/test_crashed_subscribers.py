@@ -4,7 +4,7 @@ import pytest
 
 from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
 from forebay.protocols.conduit.audience import SKIPPED_PEER, describe_absence
-from forebay.protocols.conduit.conduits.discards import Attempt
+from forebay.protocols.conduit.reliability.discards import Attempt
 from forebay.protocols.conduit.subscribers import DurableHandler
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extras
 from forebay.protocols.conduit.wire.messages import SubscriptionMode

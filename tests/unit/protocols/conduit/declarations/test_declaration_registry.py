@@ -4,9 +4,9 @@ from threading import Thread
 
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import PublisherSettings
 from forebay.protocols.conduit.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind, ResourceSpec
+from forebay.protocols.conduit.reliability.publisher import PublisherSettings
 from forebay.protocols.conduit.session.peer import PeerState
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS, unicast_property
 from forebay.protocols.conduit.wire.messages import (

@@ -2,10 +2,10 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.declarations.events import DeclarationKind
 from forebay.protocols.conduit.errors import SampleTooLargeError, WindowFullError
 from forebay.protocols.conduit.loopback import MAX_SAMPLES
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from forebay.protocols.conduit.wire.messages import ResultStatus
 from support.conduit.simulated_network import Impairments, SimNet, numbered
 from unit.protocols.conduit.declarations.programs import Program, connect_all

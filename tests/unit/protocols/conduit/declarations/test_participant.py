@@ -1,6 +1,5 @@
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind
@@ -12,6 +11,7 @@ from forebay.protocols.conduit.errors import (
     UnknownDeclarationError,
     UnknownPublisherError,
 )
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
 from forebay.protocols.conduit.wire.messages import Period, ResultStatus, SubscriptionMode
 from support.conduit.simulated_network import Impairments, SimNet, numbered

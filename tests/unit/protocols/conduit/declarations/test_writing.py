@@ -2,10 +2,10 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import Congestion
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.errors import WindowFullError
+from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.wire.messages import SubscriptionMode
 from support.conduit.simulated_network import SimNet, numbered
 from unit.protocols.conduit.declarations.programs import Program, connect_all

@@ -6,8 +6,8 @@ import pytest
 
 from forebay.conduit.streams.subscriber_queue import GuardedQueue, Slow, SubscriberQueue
 from forebay.protocols.conduit.authenticator import Authentication
-from forebay.protocols.conduit.conduits.ack_holds import Hold
-from forebay.protocols.conduit.conduits.settings import SAFE_DATAGRAM_BYTES
+from forebay.protocols.conduit.reliability.ack_holds import Hold
+from forebay.protocols.conduit.reliability.settings import SAFE_DATAGRAM_BYTES
 from forebay.protocols.conduit.wire.authentication import OVERHEAD
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.extras import Extra, Extras

@@ -4,10 +4,10 @@ from random import Random
 
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import PublisherSettings
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.node import Node
 from forebay.protocols.conduit.participant import Participant
+from forebay.protocols.conduit.reliability.publisher import PublisherSettings
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.wire.messages import ResultStatus

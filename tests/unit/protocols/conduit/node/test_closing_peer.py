@@ -2,9 +2,9 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.discards import DiscardTally
-from forebay.protocols.conduit.conduits.receipts import MAX_FORFEITS, Origin, OriginLog
 from forebay.protocols.conduit.participant import Participant
+from forebay.protocols.conduit.reliability.discards import DiscardTally
+from forebay.protocols.conduit.reliability.receipts import MAX_FORFEITS, Origin, OriginLog
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 

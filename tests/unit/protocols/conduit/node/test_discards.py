@@ -4,8 +4,8 @@ from random import Random
 
 import pytest
 
-from forebay.protocols.conduit.conduits.discards import MAX_RANGES, Attempt, Discard, RangeSet
-from forebay.protocols.conduit.conduits.withdrawals import Withdrawals
+from forebay.protocols.conduit.reliability.discards import MAX_RANGES, Attempt, Discard, RangeSet
+from forebay.protocols.conduit.reliability.withdrawals import Withdrawals
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.header import ACKNACK
 from forebay.protocols.conduit.wire.messages import SubscriptionMode

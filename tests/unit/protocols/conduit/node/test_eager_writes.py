@@ -2,11 +2,11 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import Congestion
-from forebay.protocols.conduit.conduits.settings import DEFAULT_WINDOW_BYTES, HEADER_BYTES, ConduitSettings
-from forebay.protocols.conduit.conduits.transmit import MAX_LEAD
 from forebay.protocols.conduit.datagram_dispatcher import group_into_bursts
 from forebay.protocols.conduit.errors import WindowFullError
+from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.settings import DEFAULT_WINDOW_BYTES, HEADER_BYTES, ConduitSettings
+from forebay.protocols.conduit.reliability.transmit import MAX_LEAD
 from support.conduit.simulated_network import Impairments, SimNet, numbered
 from support.conduit.wan import RID, pair
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 from support.conduit.wan import RID, pair, subscribe
 

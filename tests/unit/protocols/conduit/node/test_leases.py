@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.ack_holds import Hold
+from forebay.protocols.conduit.reliability.ack_holds import Hold
 from forebay.protocols.conduit.wire import header
 from support.common.link_model import Link
 from support.conduit.simulated_network import GROUP, Impairments, SimNet

@@ -3,8 +3,6 @@ from math import inf
 
 import pytest
 
-from forebay.protocols.conduit.conduits.publisher import Congestion
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
 from forebay.protocols.conduit.errors import (
     SampleTooLargeError,
@@ -13,6 +11,8 @@ from forebay.protocols.conduit.errors import (
     UnknownPublisherError,
     WindowFullError,
 )
+from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.wire import header

@@ -1,6 +1,6 @@
 """A subscriber that cannot be reached does not hold up the other subscribers of a publisher."""
 
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from support.conduit.simulated_network import SimNet, numbered
 from support.conduit.wan import RESUME_PERIOD, RID, start, subscribe
 from unit.protocols.conduit.node.tunnels import limit_size

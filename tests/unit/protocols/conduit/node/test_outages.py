@@ -3,7 +3,7 @@
 import pytest
 
 from forebay.protocols.conduit.authenticator import Authentication
-from forebay.protocols.conduit.conduits.publisher import Congestion
+from forebay.protocols.conduit.reliability.publisher import Congestion
 from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.messages import KeepAlive, Open

@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_housekeeper import SessionHousekeeper
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS

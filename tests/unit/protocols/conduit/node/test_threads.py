@@ -5,8 +5,8 @@ from threading import Event
 
 import pytest
 
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
-from forebay.protocols.conduit.conduits.transmit import TransmitConduit
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.transmit import TransmitConduit
 from forebay.protocols.conduit.session.peer import PeerState
 from support.conduit.simulated_network import SimNet, numbered
 

@@ -7,11 +7,11 @@ from unittest.mock import Mock
 import pytest
 
 from forebay.client.conduit import ConduitNodeSettings
-from forebay.protocols.conduit.conduits.barrier import Barrier
-from forebay.protocols.conduit.conduits.publisher import Congestion
-from forebay.protocols.conduit.conduits.settings import ConduitSettings
-from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.publisher_manager import PublisherManager
+from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.transport.socket_engine import SocketEngine
 from forebay.protocols.conduit.transport.watches import until_clear
 from support.common.fake_clock import settle
