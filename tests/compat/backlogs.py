@@ -7,8 +7,7 @@ import json
 from pathlib import Path
 
 from compat.wall_clock import set_wall_clock
-from forebay.client.conduit import ConduitNodeSettings, Node
-from forebay.protocols.conduit.reliability.settings import ConduitSettings
+from forebay.client.conduit import ConduitNodeSettings, ConduitSettings, Node
 from support.announcer.server import AnnouncerServer
 from support.common.environment import DATA
 from support.common.releases import releases_since

@@ -8,8 +8,7 @@ from pathlib import Path
 import psutil
 
 from forebay.client import make_message
-from forebay.client.conduit import ConduitNodeSettings, Node
-from forebay.protocols.conduit.reliability.settings import ConduitSettings
+from forebay.client.conduit import ConduitNodeSettings, ConduitSettings, Node
 from support.announcer.server import AnnouncerServer
 from support.common.commands import start_command
 from support.common.eventually import eventually
