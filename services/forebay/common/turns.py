@@ -7,15 +7,22 @@ from collections.abc import AsyncIterator, Callable, Iterable
 ITEMS_PER_TURN = 100
 TURN_SECONDS = 0.02
 """The approximate time after which work with an unpredictable cost lets other tasks run."""
+READ_TURN = 15
+"""The length of a turn that handles the bytes of one read from a socket, in usual turns.
+
+It is enough for ordinary traffic, which should not pause: a client's reset discards what has not been read yet.
+"""
 
 
 class Turn:
     """Tells when work that began at its creation has used the event loop for long enough."""
 
-    __slots__ = ("_cpu_end", "_halftime")
+    __slots__ = ("_cpu_end", "_half", "_halftime")
 
-    def __init__(self) -> None:
-        self._halftime = time.monotonic() + TURN_SECONDS / 2
+    def __init__(self, length: int = 1) -> None:
+        """Begin a turn that is `length` times as long as usual."""
+        self._half = length * TURN_SECONDS / 2
+        self._halftime = time.monotonic() + self._half
         self._cpu_end: float | None = None
 
     def is_over(self) -> bool:
@@ -24,7 +31,7 @@ class Turn:
             return False
         # CPU time takes a system call to read, but does not count the time for which the process was not scheduled.
         if self._cpu_end is None:
-            self._cpu_end = time.thread_time() + TURN_SECONDS / 2
+            self._cpu_end = time.thread_time() + self._half
             return False
         return time.thread_time() >= self._cpu_end
 

@@ -117,6 +117,27 @@ async def test_messages_are_routed_in_turns_and_keep_their_order(store, publish)
     assert await store.bodies("old") == BODIES
 
 
+async def test_amqp_client_that_closes_during_a_pause_loses_no_message(store):
+    client = await Amqp(store).login("app")
+    client.write(*(part for each in MESSAGES for part in publish_frames(each.body, each.address, "amq.topic")))
+    assert not client.transport.reading
+    client.transport.protocol.connection_lost(None)
+    await store.flush()
+    assert await store.bodies("old") == BODIES
+
+
+async def test_mqtt_client_that_disconnects_during_a_pause_loses_no_message_and_leaves_no_will(store):
+    client = await Mqtt(store).login("app", will_topic="will")
+    await store.flush()
+    bodies = [body.ljust(3000) for body in BODIES]  # more than a connection holds back as parsed packets
+    burst = b"".join(b"\x30" + with_length(string("key") + body) for body in bodies)
+    client.transport.protocol.data_received(burst + bytes([packets.DISCONNECT, 0]))
+    assert not client.transport.reading
+    client.transport.protocol.connection_lost(None)
+    await store.flush()
+    assert await store.bodies("old") == bodies
+
+
 @pytest.mark.parametrize("publish", [by_stream, by_send, by_transaction])
 async def test_batch_follows_the_bindings_at_the_moment_when_it_is_stored(store, publish):
     exchanges = store.session().broker.exchanges

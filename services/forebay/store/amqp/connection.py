@@ -10,7 +10,7 @@ import structlog
 
 from forebay.common.errors import ServiceError
 from forebay.common.qualified_names import DEFAULT_HOST
-from forebay.common.turns import Turn
+from forebay.common.turns import READ_TURN, Turn
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp.channel import PUBLISH, Channel, Pending
 from forebay.store.amqp.handshake import Handshake
@@ -55,6 +55,7 @@ class AmqpConnection(ClientProtocol):
         self._lingering = False
         """Whether the server has answered the client's `connection.close`, and waits for it to disconnect."""
         self._pending: asyncio.Task[None] | None = None
+        self._next_turn: asyncio.Handle | None = None
         self._blocked = ""
         self._read_at = self._written_at = self._abort_at = inf
 
@@ -69,6 +70,10 @@ class AmqpConnection(ClientProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         """Handle the end of the connection."""
         self._lost = True
+        if self._next_turn:  # A client may close right after its last messages.
+            self._next_turn.cancel()
+            self._next_turn = None
+            self._handle_frames(self._input)
         self._input = b""
         self._link.output.discard()
         self._release()
@@ -117,7 +122,7 @@ class AmqpConnection(ClientProtocol):
     @property
     def _waiting(self) -> bool:
         unread = self._link.unread_replies > MAX_UNREAD_REPLY_BYTES
-        return not self._closing and (self._pending is not None or self._congested or unread)
+        return not self._closing and bool(self._pending or self._next_turn or self._congested or unread)
 
     def _process(self) -> None:
         """Handle the complete frames in the input, and pause reading while one of them has to wait."""
@@ -142,7 +147,7 @@ class AmqpConnection(ClientProtocol):
         available = len(data)
         limit = self._link.frame_max
         may_publish = False
-        turn = Turn()
+        turn = Turn(READ_TURN)
         while available - at > FRAME.size and not (self._closing or self._pending or self._pause_after(turn)):
             kind, number, size = FRAME.unpack_from(data, at)
             start = at + FRAME.size
@@ -178,9 +183,13 @@ class AmqpConnection(ClientProtocol):
 
     def _pause_after(self, turn: Turn) -> bool:
         """Let other connections and tasks run before the next frame if `turn` is over, and return whether it is."""
-        if turn.is_over():
-            self._pending = asyncio.ensure_future(self._finish(0, 0, asyncio.sleep(0)))
-        return self._pending is not None
+        if turn.is_over() and not self._lost:
+            self._next_turn = asyncio.get_running_loop().call_soon(self._take_turn)
+        return self._next_turn is not None
+
+    def _take_turn(self) -> None:
+        self._next_turn = None
+        self._process()
 
     async def _finish(self, number: int, method: int, work: Coroutine[Any, Any, None]) -> None:
         try:
@@ -277,7 +286,7 @@ class AmqpConnection(ClientProtocol):
             if self._gate.full and self._congested:
                 # Only a write reveals that a blocked client has gone, and frees its place in the limits.
                 interval = min(interval or PROBE_HEARTBEAT, PROBE_HEARTBEAT)
-        if self._has_read or self._pending or self._congested:
+        if self._has_read or self._pending or self._next_turn or self._congested:
             self._has_read = False
             self._read_at = now
         if interval and now - self._read_at > 2 * interval:

@@ -9,7 +9,7 @@ import structlog
 
 from forebay.common.errors import ServiceError, UnauthenticatedError
 from forebay.common.qualified_names import DEFAULT_HOST
-from forebay.common.turns import Turn
+from forebay.common.turns import READ_TURN, Turn
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.broker import Broker
 from forebay.store.budgets.intake import SMALL_BYTES
@@ -158,6 +158,10 @@ class MqttConnection(ClientProtocol):
         link.client.closed()
 
     def _handle_last_packets(self) -> None:
+        if self._yielding and self._pending:  # The input has only waited for its turn. It gets no further pause.
+            self._pending.cancel()
+            self._pending = None
+            self._handle_held()
         for head, body in list(self._held):
             if self._link.closed:
                 return
@@ -206,7 +210,7 @@ class MqttConnection(ClientProtocol):
         link = self._link
         congested = self._gate.congested or self._space.full
         self._needed = 0
-        turn = Turn()
+        turn = Turn(READ_TURN)
         while at + 1 < available and not link.closed and (self._accepted or not self._pending):
             head = data[at]
             size = data[at + 1]
@@ -407,7 +411,7 @@ class MqttConnection(ClientProtocol):
 
         Reading pauses too, because a connection that has closed must handle all its remaining packets at once.
         """
-        if turn.is_over() and not self._pending:
+        if turn.is_over() and not (self._pending or self._yielding):
             self._yielding = True
             self._begin(asyncio.sleep(0))
 
@@ -416,7 +420,7 @@ class MqttConnection(ClientProtocol):
         self._guarded(self._handle_held)
 
     def _handle_held(self) -> None:
-        turn = Turn()
+        turn = Turn(READ_TURN)
         while self._held and not self._pending:
             if self._held[0][0] & 0xF0 == PUBLISH and self._must_wait(*self._held[0]):
                 break
