@@ -80,6 +80,21 @@ def test_quick_rise_ends_calls_early_including_idle_ones_of_a_method_that_gets_l
     assert process.ended == [1, 2, 3]
 
 
+def test_consumer_goes_on_beside_a_publisher_on_its_connection():
+    process = FakeProcess(600)
+    process.calls[4].peer = process.calls[1].peer
+    process.receive(1, 200)
+    assert process.ended == [1]
+
+
+@pytest.mark.parametrize(("sender", "ended"), [(1, [1]), (4, [4])])
+def test_consumer_ends_only_if_its_method_and_its_connection_have_large_requests(sender, ended):
+    process = FakeProcess(600)
+    process.receive(4, 1, is_complete=True)
+    process.receive(sender, 200)
+    assert process.ended == ended
+
+
 def test_memory_that_is_filled_by_complete_requests_ends_no_call():
     process = FakeProcess(100)
     process.receive(2, 40)

@@ -6,7 +6,7 @@ received, however. What a connection has received, and its handlers have not got
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from time import monotonic
 from typing import Protocol
 
@@ -33,6 +33,8 @@ FORGET_SECONDS = 60.0
 """Seconds for which a measurement or a large request is remembered."""
 RETRY_SECONDS = 1.0
 REASON = "MEMORY_EXHAUSTED"
+RECEIVING = ("Consume", "Subscribe")
+"""The methods with which clients receive messages. Their end uses up deliveries, and can delete a temporary queue."""
 
 
 class Reader(Protocol):
@@ -119,7 +121,7 @@ class IncomingRequests:
             return
         # Calls that have not begun to send end too. Discarding the requests that are complete can delay the next check.
         methods = {method for method, time in self._large_at.items() if self._now() - time < FORGET_SECONDS}
-        suspects = [each for each in self.readers if each.method in methods or peer_address(each.peer) in backlogs]
+        suspects = [each for each in self.readers if _is_suspect(each, methods, backlogs)]
         expected = min(LOOKAHEAD * (total - earlier), len(suspects) * max(backlogs.values()))
         if max(total, expected) >= free:  # `total` is needed again, because a request is copied before gRPC frees it.
             self._end_calls(suspects, backlogs)
@@ -150,3 +152,10 @@ class IncomingRequests:
                 self._refused(REASON, problem, reader.peer)
         for address in addresses:
             self._connections[address] = self._connections[address][0], 0
+
+
+def _is_suspect(reader: Reader, large_methods: Container[str], backlogs: Container[str]) -> bool:
+    """Return whether a call may be receiving a large request, or may be about to."""
+    signs = reader.method in large_methods, peer_address(reader.peer) in backlogs
+    # A receiver's requests are small, although it often shares its connection with a publisher.
+    return all(signs) if reader.method.endswith(RECEIVING) else any(signs)
