@@ -188,7 +188,7 @@ def test_top_command_reconnects_after_the_pod_is_replaced(tour: ClusterNamespace
             assert json.loads(process.stdout.readline())["peers"]
             tour.replace_pod("news-outfeed-0")
             since = tour.get("pod", "news-outfeed-0")["metadata"]["creationTimestamp"]
-            assert any(json.loads(line)["time"] > since for line in process.stdout)
+            assert any(sample["peers"] and sample["time"] > since for sample in map(json.loads, process.stdout))
         finally:
             process.terminate()
     assert not [*tmp_path.iterdir()]

@@ -102,7 +102,7 @@ async def test_plugin_lists_refusals_and_dead_letters_and_replays_them(plugin, h
 async def test_top_with_once_prints_one_sample_and_exits(plugin, hub, serve):
     async with serve():
         found = (await plugin("top", "hub", "--once", "-n", hub.name, "-o", "json")).json()
-    assert [peer["name"] for peer in found["peers"]] == ["east"]
+    assert [peer["name"] for peer in found["peers"]] == ["east", "west"]
 
 
 async def test_plugin_rejects_a_server_certificate_for_another_name(plugin, hub, serve):
@@ -165,7 +165,7 @@ async def shown(process):
 @pytest.mark.parametrize(("number", "status"), [(signal.SIGTERM, 143), (signal.SIGHUP, 129), (signal.SIGINT, 130)])
 async def test_top_exits_on_a_signal_without_leaving_temporary_files(plugin, hub, serve, number, status):
     async with serve(), top(plugin, hub) as process:
-        assert await shown(process) == ["east"]
+        assert await shown(process) == ["east", "west"]
         process.send_signal(number)
         _, err = await process.communicate()
         assert (process.returncode, err) == (status, b"")
@@ -177,8 +177,12 @@ async def test_top_reconnects_after_the_service_restarts(plugin, hub, serve):
         async with serve():
             # Only now: a service that has never answered is an error.
             process = await stack.enter_async_context(top(plugin, hub))
-            assert await shown(process) == ["east"]
+            assert await shown(process) == ["east", "west"]
         async with asyncio.timeout(60):
-            assert b"waiting for the service" in await process.stderr.readline()
-        async with serve():
-            assert await shown(process) == ["east"]
+            while (sample := json.loads(await process.stdout.readline()))["peers"]:
+                pass
+            assert sample["problems"]
+        async with serve(), asyncio.timeout(60):
+            while not (peers := await shown(process)):
+                pass
+            assert peers == ["east", "west"]
