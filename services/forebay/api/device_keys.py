@@ -55,7 +55,9 @@ def parse_key_file(text: str) -> tuple[list[KeyLine], list[tuple[int, str]]]:
         name, separator, key = _stripped(line).partition(":")
         if name.startswith("#") or not (name or separator):
             continue
-        if not separator:
+        if "\0" in line:
+            problems.append((number, "it is not UTF-8 text; save the list as UTF-8"))
+        elif not separator:
             problems.append((number, "it has no colon; write NAME:KEY"))
         elif not _NAME.fullmatch(name):
             problems.append((number, "its name is invalid; use 1 to 16 letters, digits, '_' and '-'"))

@@ -166,11 +166,12 @@ def _read_secrets(
         if name in secrets and (partial or name in needed):
             problems.append(f"{subject}: is a duplicate; remove or rename one Secret")
         for key in sorted((document.value.get("data") or {}).keys() - values.keys()):
+            # In a merge, omitting it would leave the service's old value in force, such as a revoked device's key.
+            if partial or key in needed.get(name, ()):
+                values[key] = ""
             if key in needed.get(name, ()):
                 problems.append(f"{subject}: data.{key} is not UTF-8 text; save it as UTF-8")
             elif partial:
-                # Omitting it would leave the service's old value in force, such as the key of a revoked device.
-                values[key] = ""
                 warnings.append(f"{subject}: data.{key} counts as empty: it is not UTF-8 text; save it as UTF-8")
         secrets[name] = values
     return secrets

@@ -96,7 +96,8 @@ def test_files_that_kubectl_accepts_yield_the_same_resources(apiserver, tmp_path
     manifests = read_files([tmp_path], partial=True)
     assert {each.metadata.name: content(each) for each in manifests.resources} == expected
     assert manifests.secrets["default/app"] == {
-        "wrapped": b64decode(served["Secret", "app"]["data"]["wrapped"]).decode()
+        "binary": "",
+        "wrapped": b64decode(served["Secret", "app"]["data"]["wrapped"]).decode(),
     }
 
 

@@ -6,6 +6,7 @@ from base64 import b64encode
 import pytest
 
 from forebay.api import read_files
+from forebay.api.device_keys import parse_key_file
 from forebay.api.errors import ManifestError
 from forebay.conduit.devices import admitted_devices
 from forebay.hosting.documents import build_document
@@ -45,8 +46,9 @@ def test_list_admits_its_devices_with_any_line_ends(tmp_path, encoding, line_end
 @pytest.mark.parametrize("encoding", ["utf-16", "cp1252"])
 def test_list_that_is_not_utf8_is_an_error_or_in_a_merge_a_warning(tmp_path, encoding):
     paths = write(tmp_path, LIST.encode(encoding))
-    with pytest.raises(ManifestError, match=r"data\.ovens is not UTF-8 text; save it as UTF-8"):
+    with pytest.raises(ManifestError, match=r"data\.ovens is not UTF-8 text; save it as UTF-8") as raised:
         read_files(paths)
+    assert len(raised.value.problems) == 1
     [warning] = read_files([tmp_path / "keys.json"], partial=True).warnings
     assert "data.ovens counts as empty: it is not UTF-8 text; save it as UTF-8" in warning
 
@@ -57,6 +59,11 @@ def test_reload_of_invalid_files_admits_only_the_devices_of_a_readable_list(tmp_
     paths = write(tmp_path, LIST.replace("oven", "#").encode(encoding), lease="never")
     document = narrowed(build_document(manifests, 1), read_stated(paths), manifests.resources[0].identity)
     assert admitted(manifests, document).keys() == names
+
+
+def test_list_in_utf16_without_a_mark_names_the_cause():
+    lines, problems = parse_key_file(f"oven:{KEYS['oven']}".encode("utf-16-le").decode())
+    assert (lines, problems) == ([], [(1, "it is not UTF-8 text; save the list as UTF-8")])
 
 
 def test_shared_key_keeps_its_exact_bytes(tmp_path):
