@@ -1,5 +1,9 @@
 """The rates and tables of `forebay top`."""
 
+from types import SimpleNamespace
+
+import pytest
+
 from forebay.cli.options import DEFAULT_ADDRESS
 from forebay.cli.output import PlainConsole
 from forebay.cli.top.sampler import Sampler, readings
@@ -41,3 +45,11 @@ def test_screen_shows_the_longest_queues_that_fit_with_literal_names(capsys):
 def test_json_has_the_status_of_each_peer():
     peer = peer_item(Ref("Outfeed", "default", "hub"), PeerStatus(name="west"))
     assert [each["name"] for each in as_json(sampled([peer]), [], "now")["peers"]] == ["west"]
+
+
+@pytest.mark.parametrize(("ports", "outfeeds"), [([1], [None]), ([1, 2], ["hub:1", "hub:2"])])
+def test_json_names_the_outfeed_of_each_peer_if_there_are_several(ports, outfeeds):
+    hub = Ref("Outfeed", "default", "hub")
+    items = [peer_item(hub, PeerStatus(name="west"))]
+    samplers = [SimpleNamespace(kind="Outfeed", address=f"hub:{port}", items=items, problems=()) for port in ports]
+    assert [peer.get("outfeed") for peer in as_json(samplers, [], "now")["peers"]] == outfeeds

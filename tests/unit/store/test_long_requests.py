@@ -138,6 +138,15 @@ async def test_mqtt_client_that_disconnects_during_a_pause_loses_no_message_and_
     assert await store.bodies("old") == bodies
 
 
+async def test_mqtt_connection_stops_reading_while_too_much_waits_at_a_full_virtual_host(store):
+    client = await Mqtt(store).login("app")
+    await store.flush()
+    store.session().broker.gates["/"].full = "the virtual host is full"
+    client.transport.protocol.data_received(COUNT * (b"\x30" + with_length(string("key") + bytes(3000))))
+    await store.flush()
+    assert (client.transport.reading, await store.bodies("old")) == (False, [])
+
+
 @pytest.mark.parametrize("publish", [by_stream, by_send, by_transaction])
 async def test_batch_follows_the_bindings_at_the_moment_when_it_is_stored(store, publish):
     exchanges = store.session().broker.exchanges
