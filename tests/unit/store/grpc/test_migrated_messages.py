@@ -138,3 +138,15 @@ async def test_a_size_limit_takes_exactly_the_moved_bodies_that_fit_whatever_the
                 pass
         status = (await store.call("GetQueue", queue="ring")).status
         assert (status.ready, status.counters.dropped) == (3, 0)
+
+
+async def test_moved_messages_fill_a_size_limit_by_their_bodies_and_none_is_dropped(tmp_path):
+    arguments = json.dumps({"x-max-length-bytes": 3 * len(b"job")})
+    async with SocketlessStore(tmp_path).running() as store:
+        await store.call("DeclareQueue", queue=pb.QueueDeclaration(name="work", durable=True, arguments=arguments))
+        for padding in 0, 200, 500:
+            migration = pb.Migration(queue="work", messages=[message({"note": "x" * padding}, exchange="")])
+            request = pb.PublishRequest(migration=migration)
+            async for _ in store.handle("Publish", once(read_batch(request.SerializeToString()))):
+                pass
+        assert await store.bodies("work") == [b"job"] * 3
