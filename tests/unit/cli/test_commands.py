@@ -180,7 +180,7 @@ try:
     app(sys.argv[1:])
 except SystemExit:
     pass
-heavy = "grpc", "redis", "uvloop", "aiohttp", "forebay.runtime.monitoring.logs", "forebay.api"
+heavy = "grpc", "redis", "uvloop", "aiohttp", "forebay.runtime.monitoring.logs", "forebay.api.v1alpha1", "yaml"
 print([name for name in heavy if name in sys.modules])
 """
 
