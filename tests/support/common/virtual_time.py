@@ -1,6 +1,8 @@
 """Virtual time for code that has no `Clock`, such as a library. It must use no real socket or thread."""
 
 import asyncio
+import threading
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import wraps
@@ -19,8 +21,13 @@ def virtual_time() -> Iterator[VirtualLoop]:
     loop = VirtualLoop(Random(0))
     loop.now = 1000.0
 
+    owner, real_sleep = threading.current_thread(), time.sleep
+
     def sleep(seconds: float) -> None:
-        loop.run_until_complete(asyncio.sleep(seconds))
+        if threading.current_thread() is owner:
+            loop.run_until_complete(asyncio.sleep(seconds))
+        else:  # such as py4j's finalizer, which an earlier Spark test has left running
+            real_sleep(seconds)
 
     with asyncio.Runner(loop_factory=lambda: loop) as runner:
         runner.get_loop()  # Only then does it cancel the remaining tasks.
