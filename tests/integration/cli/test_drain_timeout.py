@@ -11,7 +11,7 @@ PROGRAM = """
 import asyncio, time
 import uvloop
 from forebay.cli.hosting.drain_timeout import exit_on_drain_timeout
-from forebay.runtime import DrainTimeoutError
+from forebay.common.errors import DrainTimeoutError
 
 async def serve():
     asyncio.get_running_loop().run_in_executor(None, time.sleep, 1000)
