@@ -98,11 +98,12 @@ class SpillPump[Q: PumpedQueue](ABC):
         while True:
             await self._work.wait()
             self._work.clear()
-            if not self._spill.available and self._needs_redis():
+            if was_missed := not self._spill.available and self._needs_redis():
                 self._suspend(self._spill.problem)
                 with suppress(SpillError):
                     await self._spill.ready()
-            if await self._transfer_due():
+            # `ready` can fail at once, and a transfer may need no Redis. Without a delay, this loop would never yield.
+            if await self._transfer_due() and (self._spill.available or not was_missed):
                 self._problem = ""
             else:
                 await self._clock.sleep(RETRY_DELAY)
