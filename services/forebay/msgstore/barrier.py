@@ -6,7 +6,7 @@ from pathlib import Path
 from threading import Event, Thread
 from typing import Protocol, runtime_checkable
 
-from forebay.common.file_system_sync import sync_file_system
+from forebay.runtime.file_system_sync import sync_file_system
 
 POLL_SECONDS = 0.1
 

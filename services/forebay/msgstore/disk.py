@@ -8,10 +8,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
-from forebay.common.file_system_sync import can_sync_file_system
-from forebay.common.os_features import UNSUPPORTED, drop_cache, read_into, sync_data, write_vector
 from forebay.msgstore.barrier import Barrier, FileSystemBarrier
 from forebay.msgstore.disk_observers import OBSERVERS
+from forebay.runtime.file_system_sync import can_sync_file_system
+from forebay.runtime.os_features import UNSUPPORTED, drop_cache, read_into, sync_data, write_vector
 
 Buffer = bytes | bytearray | memoryview
 """A bytes-like object with one-byte items."""

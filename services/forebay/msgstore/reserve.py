@@ -13,7 +13,7 @@ from threading import RLock
 from typing import Protocol, TypeVar
 
 from forebay.common.library_log import LibraryLogger
-from forebay.common.os_features import UNSUPPORTED, ZERO_BLOCK
+from forebay.runtime.os_features import UNSUPPORTED, ZERO_BLOCK
 
 T = TypeVar("T")
 

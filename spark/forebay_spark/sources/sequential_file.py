@@ -4,7 +4,7 @@ import os
 from pathlib import Path
 from types import TracebackType
 
-from forebay.common.os_features import read_ahead
+from forebay.runtime.os_features import read_ahead
 
 
 class SequentialFile:

@@ -8,10 +8,10 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.common import file_system_sync
 from forebay.msgstore import RealDisk, barrier
 from forebay.msgstore.queue_index import open_journals
 from forebay.msgstore.queue_index.checkpoint_group import MIN_MEMBERS
+from forebay.runtime import file_system_sync
 from support.common.eventually import eventually
 from support.store.logged_queues import opened
 

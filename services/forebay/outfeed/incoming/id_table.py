@@ -13,8 +13,8 @@ from struct import Struct
 
 import google_crc32c
 
-from forebay.common.os_features import allocate, sync_data
 from forebay.outfeed.errors import OutfeedError
+from forebay.runtime.os_features import allocate, sync_data
 
 MAGIC = b"FOREBAYH"
 VERSION = 1

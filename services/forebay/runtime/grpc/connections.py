@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 from urllib.parse import unquote
 
-from forebay.common.os_features import open_descriptors
+from forebay.runtime.os_features import open_descriptors
 
 MAX_OPEN_FILES = 1 << 20
 MACOS_OPEN_FILES = 10_240

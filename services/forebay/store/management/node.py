@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from forebay.api.v1alpha1.storeuser import UserTag
 from forebay.common.errors import NotFoundError
-from forebay.common.os_features import open_descriptors
+from forebay.runtime.os_features import open_descriptors
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.server import OpenListener
 from forebay.store.management.routes import Json, Request, Route

@@ -12,9 +12,9 @@ from pathlib import Path
 from google.protobuf.json_format import MessageToDict, ParseDict
 
 from forebay.common.errors import SettingsError
-from forebay.common.os_features import sync_data
 from forebay.msgstore import RealDisk, replace
 from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.runtime.os_features import sync_data
 
 NAME = "replica.state"
 VERSION = 2

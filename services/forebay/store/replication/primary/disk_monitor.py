@@ -10,7 +10,7 @@ from tempfile import TemporaryFile
 from time import perf_counter
 from typing import IO
 
-from forebay.common.os_features import sync_data, write_vector
+from forebay.runtime.os_features import sync_data, write_vector
 from forebay.runtime.service import Degradation
 
 PROBE_SECONDS = 1.0

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from forebay.common.os_features import ZERO_BLOCK, allocate, read_ahead
+from forebay.runtime.os_features import ZERO_BLOCK, allocate, read_ahead
 
 
 @pytest.mark.parametrize("lacking", ["build", "file system"])
