@@ -9,7 +9,7 @@ from support.conduit.simulation.world import simulate
 
 SEEDS = 500
 SEEDS_PER_TEST = 50
-FAILED_SEEDS = (1874, 2519, 3761, 7538)
+FAILED_SEEDS = (1874, 2519, 3761, 7538, 7606)
 PLANTED_FAULTS = {
     planted_faults.loss_does_not_void_an_attempt: 0,
     planted_faults.several_resends_count_as_one: 69,

@@ -120,12 +120,13 @@ class PublisherRoute:
         """
         old = self.fan_out
         if old:
-            staying = set(old.origin.peers).intersection(new.origin.peers)
+            # New subscribers count too: a member of a group takes the samples that are on their way to others.
+            peers = set(new.origin.peers)
             unused = set(old.writers).difference(new.writers)
-            if not all(self._acknowledged(writer, staying) for writer in unused):
+            if not all(self._acknowledged(writer, peers) for writer in unused):
                 return False
             # A peer that has unsubscribed and returned may still be receiving samples on a channel from before.
-            returning = set(new.origin.peers).difference(staying)
+            returning = peers.difference(old.origin.peers)
             used = {writer.conduit for writer in new.writers}
             if returning and any(barrier.awaits(returning, used) for barrier in self.former):
                 return False
