@@ -112,6 +112,7 @@ async def check_rows(world: World, rows: list[Row], modes: list[str]) -> None:
 async def _steady_state(world: World) -> object:
     earlier, state = object(), await world.state()
     while state != earlier:
+        await asyncio.sleep(0.25)  # A service counts a call as open for a moment after its client has got the result.
         earlier, state = state, await world.state()
     return state
 
