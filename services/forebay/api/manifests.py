@@ -166,13 +166,14 @@ def _read_secrets(
         if name in secrets and (partial or name in needed):
             problems.append(f"{subject}: is a duplicate; remove or rename one Secret")
         for key in sorted((document.value.get("data") or {}).keys() - values.keys()):
-            # In a merge, omitting it would leave the service's old value in force, such as a revoked device's key.
-            if partial or key in needed.get(name, ()):
-                values[key] = ""
             if key in needed.get(name, ()):
                 problems.append(f"{subject}: data.{key} is not UTF-8 text; save it as UTF-8")
             elif partial:
                 warnings.append(f"{subject}: data.{key} counts as empty: it is not UTF-8 text; save it as UTF-8")
+            else:
+                continue
+            # If the key were missing, a merge would keep its old value, and a revoked device would stay admitted.
+            values[key] = ""
         secrets[name] = values
     return secrets
 

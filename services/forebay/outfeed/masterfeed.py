@@ -303,7 +303,10 @@ class Masterfeed:
 
         This stops early if it takes long, as matching many unknown newsgroups against many peers' patterns does.
         """
-        limits, route, now, turn = self.limits, self.routing.route, self._now(), Turn()
+        limits = self.limits
+        route = self.routing.route
+        now = self._now()
+        turn = Turn()
         pending, verdicts, named_ids = self._pending, batch.verdicts, batch.named_ids
         for content in contents:
             if turn.is_over():

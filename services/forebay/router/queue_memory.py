@@ -28,7 +28,9 @@ class QueueMemory:
         They are lower than configured while the router is short of memory.
         """
         sizes = [output_queue.nbytes for output_queue in output_queues if output_queue.nbytes]
-        total, budget, limits = sum(sizes), int(settings.memory * QUEUES_SHARE), settings.output_queues
+        total = sum(sizes)
+        budget = int(settings.memory * QUEUES_SHARE)
+        limits = settings.output_queues
         if self.is_short:
             self.is_short = total > budget // 4
         else:

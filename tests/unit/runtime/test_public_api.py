@@ -17,7 +17,7 @@ def test_unknown_runtime_attribute_raises_attribute_error():
 
 
 @pytest.mark.slow
-def test_one_name_does_not_import_the_servers_libraries():
+def test_importing_secret_does_not_load_the_server_libraries():
     heavy = {"aiohttp", "pydantic", "structlog"}
     code = "import sys; from forebay.runtime import Secret; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], check=True, capture_output=True, text=True)

@@ -35,12 +35,15 @@ class GrpcHandler:
         Announces that have to wait for peers from upstream trackers wait concurrently.
         """
         backpressure = self._handler.backpressure
-        loop, turn, answers = asyncio.get_running_loop(), Turn(), []
+        loop = asyncio.get_running_loop()
+        turn = Turn()
+        answers = []
         for request in requests:
             if turn.is_over():
                 began = loop.time()
                 await asyncio.sleep(0)
-                now, turn = now + loop.time() - began, Turn()
+                now += loop.time() - began
+                turn = Turn()
             if backpressure.pause:
                 now += await backpressure.wait()
             answers.append(self.announce(request, caller, now))

@@ -496,7 +496,9 @@ class Balancer:
 
     def _give(self, member: _Member, limit: int) -> int:
         """Move up to `limit` messages from the backlog to a member's outbox, and return their number."""
-        backlog, outbox, unhandled = self._backlog, member.outbox, member.unhandled
+        backlog = self._backlog
+        outbox = member.outbox
+        unhandled = member.unhandled
         given = 0
         while backlog and given < limit and not outbox.full:
             _, job = backlog.popitem(False)

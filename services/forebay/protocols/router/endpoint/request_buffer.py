@@ -254,7 +254,9 @@ class RequestBuffer:
             part.count += count
             return
         part = receipt_for(parcel, pb.OUTCOME_RECEIVED)
-        part.first, part.count, part.part_of = sequence, count, parcel.first
+        part.first = sequence
+        part.count = count
+        part.part_of = parcel.first
         self._part, self._part_parcel = part, parcel
         self.receipt(part)
 
