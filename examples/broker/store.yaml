@@ -13,8 +13,8 @@ spec:
   mqtt:
     # MQTT clients without credentials become this user.
     anonymousUser: guest
-    # Abandoned sessions lose their oldest messages, instead of holding up publishers.
-    backlogOverflow: TrimOffline
+    # If abandoned sessions fill the space, publishers wait. TrimOffline would drop those sessions' oldest messages.
+    backlogOverflow: BlockPublishers
     maxInflightMessages: 20
   storage:
     freeLimit: 128MiB

@@ -8,7 +8,8 @@ spec:
     mqtt: {port: 1883}
   mqtt:
     anonymousUser: local
-    backlogOverflow: TrimOffline
+    # If abandoned sessions fill the space, publishers wait. TrimOffline would drop those sessions' oldest messages.
+    backlogOverflow: BlockPublishers
     maxInflightMessages: 20
 ---
 apiVersion: forebay.dev/v1alpha1

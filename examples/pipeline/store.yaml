@@ -10,7 +10,8 @@ spec:
     amqp: {port: 7152}
     mqtt: {port: 7153}
   mqtt:
-    backlogOverflow: TrimOffline
+    # If abandoned sessions fill the space, publishers wait. TrimOffline would drop those sessions' oldest messages.
+    backlogOverflow: BlockPublishers
     maxInflightMessages: 20
 ---
 apiVersion: forebay.dev/v1alpha1

@@ -46,7 +46,8 @@ spec:
     mqtt: {port: 1883}
   mqtt:
     anonymousUser: local
-    backlogOverflow: TrimOffline
+    # If abandoned sessions fill the space, publishers wait. TrimOffline would drop those sessions' oldest messages.
+    backlogOverflow: BlockPublishers
     maxInflightMessages: 20
 ---
 # MQTT clients without credentials become this user, so it only works from the Store's own machine.

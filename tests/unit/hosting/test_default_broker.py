@@ -19,6 +19,11 @@ HOSTING = HostOptions(Path("unused"))
 LOGIN = Login("shop app", "boat hook")
 
 
+def test_full_mqtt_backlogs_drop_no_confirmed_message():
+    [store] = DefaultBroker(HOSTING, parse_host(""), {}, None).manifests.of(Store)
+    assert store.spec.mqtt.backlog_overflow == "BlockPublishers"
+
+
 @pytest.mark.parametrize("page", ["README.md", "docs/getting-started.md"])
 def test_manual_shows_the_default_urls(page):
     urls = DefaultBroker(HOSTING, parse_host(""), {}, None).urls()
