@@ -177,7 +177,8 @@ class ServingStore:
     def collect(self) -> Iterator[Metric]:
         """Yield the Prometheus metrics of the queues, the broker, the quotas and MQTT."""
         if self.started:
-            yield from service_metrics(self.hub.snapshot(), self.broker.list_queues(UNRESTRICTED).all())
+            queues = self.broker.list_queues(UNRESTRICTED)
+            yield from service_metrics(self.hub.snapshot(), list(map(queues.describe, queues.entries)))
             yield from self.broker.collect()
             yield from self._undo_space.collect()
             yield from collect_usage(self._connections)

@@ -27,11 +27,9 @@ class Listing[E, M]:
 
     If not, a page token is valid only in the process that issued it.
     """
+    exists: Callable[[E], bool] = lambda _: True
+    """Function that tells whether an entry can still be described. It may have been removed during a pause."""
 
-    def all(self) -> list[M]:
-        """Return the descriptions of all entries, sorted by their keys."""
-        return list(map(self.describe, sorted(self.entries, key=self.key)))
-
-    async def all_in_turns(self) -> list[M]:
-        """Like `all`, but let other tasks run in between. `describe` must also accept an entry that was removed."""
-        return await map_in_turns(self.describe, sorted(self.entries, key=self.key))
+    async def all(self) -> list[M]:
+        """Return the descriptions of all entries, sorted by their keys. Other tasks can run in between."""
+        return await map_in_turns(self.describe, filter(self.exists, sorted(self.entries, key=self.key)))

@@ -8,7 +8,6 @@ import base64
 import heapq
 import json
 import secrets
-from collections.abc import Iterable
 from itertools import takewhile
 from typing import NamedTuple, Protocol
 
@@ -42,27 +41,30 @@ class Page[M](NamedTuple):
     next_offset: int = 0
 
 
-def cut_page[E, M: Message](listing: Listing[E, M], request: PageRequest, offset: int = 0) -> Page[M]:
+async def cut_page[E, M: Message](listing: Listing[E, M], request: PageRequest, offset: int = 0) -> Page[M]:
     """Return the page of `listing` that `request` asks for, shortened if necessary to fit in one response.
 
-    Raises `InvalidArgumentError` for an invalid token, and `AbortedError` for one that has expired.
+    Other tasks can run in between, and entries that they remove may be left out. Raises `InvalidArgumentError` for an
+    invalid token, and `AbortedError` for one that has expired.
     """
     wanted, has_more = _select(listing, request, offset)
-    return _page(listing, request, offset, wanted, map(listing.describe, wanted), has_more=has_more)
-
-
-async def cut_page_in_turns[E, M: Message](listing: Listing[E, M], request: PageRequest) -> Page[M]:
-    """Like `cut_page`, but let other tasks run in between. The listing must be able to describe removed entries."""
-    wanted, has_more = _select(listing, request, 0)
+    described: list[E] = []
     size = 0
 
     def describe(entry: E) -> M:
         nonlocal size
+        described.append(entry)
         size += (description := listing.describe(entry)).ByteSize()
         return description
 
-    described = await map_in_turns(describe, takewhile(lambda _: size <= BATCH_BYTES, wanted))
-    return _page(listing, request, 0, wanted, described, has_more=has_more)
+    remaining = takewhile(lambda _: size <= BATCH_BYTES, filter(listing.exists, wanted))
+    page = next(batches(await map_in_turns(describe, remaining)))
+    is_cut = len(page) < len(described) or (size > BATCH_BYTES and described[-1] is not wanted[-1])
+    if not (is_cut or has_more):
+        return Page(page)
+    last = described[len(page) - 1] if is_cut else wanted[-1]
+    token = _write_token(type(request).__name__, _process_of(listing), listing.key(last))
+    return Page(page, token, 0 if request.page_token else offset + len(page))
 
 
 def _select[E, M](listing: Listing[E, M], request: PageRequest, offset: int) -> tuple[list[E], bool]:
@@ -79,22 +81,6 @@ def _select[E, M](listing: Listing[E, M], request: PageRequest, offset: int) -> 
             raise invalid_field("page_token", _FOREIGN) from None
     candidates = heapq.nsmallest(offset + size + 1, entries, key=listing.key)[offset:]
     return candidates[:size], len(candidates) > size
-
-
-def _page[E, M: Message](
-    listing: Listing[E, M],
-    request: PageRequest,
-    offset: int,
-    wanted: list[E],
-    described: Iterable[M],
-    *,
-    has_more: bool,
-) -> Page[M]:
-    page = next(batches(described))
-    if len(page) == len(wanted) and not has_more:
-        return Page(page)
-    token = _write_token(type(request).__name__, _process_of(listing), listing.key(wanted[len(page) - 1]))
-    return Page(page, token, 0 if request.page_token else offset + len(page))
 
 
 def _process_of[E, M](listing: Listing[E, M]) -> str:

@@ -29,7 +29,7 @@ from forebay.store.broker.session import Session
 from forebay.store.grpc.consume_stream import ConsumeStream
 from forebay.store.grpc.consumer import StreamConsumer
 from forebay.store.grpc.owned_batches import OwnedBatches
-from forebay.store.grpc.paging import cut_page, cut_page_in_turns
+from forebay.store.grpc.paging import cut_page
 from forebay.store.grpc.publish_checks import CheckedBatches
 from forebay.store.grpc.publish_stream import PublishStream
 from forebay.store.grpc.reply_queues import open_reply_queue
@@ -233,8 +233,8 @@ class StoreServicer(GeneratedServicer):
         session = self._session(context)
         queues = session.broker.list_queues(session.principal, frozenset(request.uids))
         if not (request.page_size or request.page_token):
-            return pb.ListQueuesResponse(queues=await queues.all_in_turns())
-        page = await cut_page_in_turns(queues, request)
+            return pb.ListQueuesResponse(queues=await queues.all())
+        page = await cut_page(queues, request)
         return pb.ListQueuesResponse(queues=page.entries, next_page_token=page.next_token)
 
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
@@ -334,7 +334,7 @@ class StoreServicer(GeneratedServicer):
     async def ListExchanges(self, request: pb.ListExchangesRequest, context: Context) -> pb.ListExchangesResponse:
         """List exchanges."""
         session = self._session(context)
-        page = cut_page(session.broker.list_exchanges(session.principal), request, request.offset)
+        page = await cut_page(session.broker.list_exchanges(session.principal), request, request.offset)
         return pb.ListExchangesResponse(
             exchanges=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
         )
@@ -343,7 +343,7 @@ class StoreServicer(GeneratedServicer):
         """List bindings."""
         session = self._session(context)
         bindings = session.broker.list_bindings(session.principal, request.queue)
-        page = cut_page(bindings, request, request.offset)
+        page = await cut_page(bindings, request, request.offset)
         return pb.ListBindingsResponse(
             bindings=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
         )
@@ -352,8 +352,14 @@ class StoreServicer(GeneratedServicer):
         """List the connections that the caller may see."""
         principal = self._session(context).principal
         visible = self._connections.visible_to(principal)
-        listing = Listing(visible, lambda call: (call.started, call.id), lambda call: call.status(), portable=False)
-        page = cut_page(listing, request, request.offset)
+        listing = Listing(
+            visible,
+            lambda call: (call.started, call.id),
+            lambda call: call.status(),
+            portable=False,
+            exists=lambda call: bool(call.transport) or call in self._connections.grpc,
+        )
+        page = await cut_page(listing, request, request.offset)
         return pb.ListConnectionsResponse(
             connections=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
         )
@@ -373,7 +379,7 @@ class StoreServicer(GeneratedServicer):
     async def ListSessions(self, request: pb.ListSessionsRequest, context: Context) -> pb.ListSessionsResponse:
         """List MQTT sessions."""
         principal = self._session(context).principal
-        page = cut_page(await self._mqtt().list_sessions(principal, request), request, request.offset)
+        page = await cut_page(await self._mqtt().list_sessions(principal, request), request, request.offset)
         return pb.ListSessionsResponse(
             sessions=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
         )
@@ -394,7 +400,7 @@ class StoreServicer(GeneratedServicer):
     async def ListRetained(self, request: pb.ListRetainedRequest, context: Context) -> pb.ListRetainedResponse:
         """List retained MQTT messages."""
         principal = self._session(context).principal
-        page = cut_page(await self._mqtt().list_retained(principal, request), request, request.offset)
+        page = await cut_page(await self._mqtt().list_retained(principal, request), request, request.offset)
         return pb.ListRetainedResponse(
             messages=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
         )

@@ -60,7 +60,12 @@ class MqttAdministration:
         A caller with restricted permissions sees only its own user's sessions.
         """
         visible = await self._visible(caller, request.client_id)
-        return Listing(visible, lambda session: (session.serial,), self._trimmed_status, portable=False)
+        return Listing(
+            visible, lambda session: (session.serial,), self._trimmed_status, portable=False, exists=self._exists
+        )
+
+    def _exists(self, session: ClientSession) -> bool:
+        return self._sessions.by_key.get(session.key) is session
 
     def _trimmed_status(self, session: ClientSession) -> pb.SessionStatus:
         self._sessions.dispatcher.trimmer.trim(session)
@@ -104,7 +109,7 @@ class MqttAdministration:
                 await self._server.open()
             key = session.key
             if (
-                self._sessions.by_key.get(key) is session
+                self._exists(session)
                 and session.ends_ms
                 and session.left_ms <= left_by_ms
                 and request.user in ("", key.user)

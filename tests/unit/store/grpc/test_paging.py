@@ -1,9 +1,11 @@
 """Listings are paged by token."""
 
+import asyncio
 import base64
 
 import pytest
 
+from forebay.common import turns
 from forebay.common.errors import AbortedError, InvalidArgumentError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.listing import Listing
@@ -77,18 +79,34 @@ async def test_foreign_token_is_refused(store, content):
         await store.call("ListQueues", page_token=base64.urlsafe_b64encode(content).decode() or "?")
 
 
-def test_token_of_a_listing_by_age_expires_with_its_process(monkeypatch):
+async def test_token_of_a_listing_by_age_expires_with_its_process(monkeypatch):
     listing = Listing([2, 1], lambda age: (age,), lambda age: pb.SessionStatus(pending=age), portable=False)
     request = pb.ListSessionsRequest(page_size=1)
-    request.page_token = paging.cut_page(listing, request).next_token
-    assert paging.cut_page(listing, request) == paging.Page([pb.SessionStatus(pending=2)])
+    request.page_token = (await paging.cut_page(listing, request)).next_token
+    assert await paging.cut_page(listing, request) == paging.Page([pb.SessionStatus(pending=2)])
     monkeypatch.setattr(paging, "_THIS_PROCESS", "another")
     with pytest.raises(AbortedError, match="first page"):
-        paging.cut_page(listing, request)
+        await paging.cut_page(listing, request)
 
 
-def test_page_that_is_cut_by_size_continues_after_its_last_entry():
+async def test_page_that_is_cut_by_size_continues_after_its_last_entry():
     listing = Listing("abc", lambda name: (name,), lambda name: pb.Exchange(name=name, arguments="x" * (1 << 20)))
-    first = paging.cut_page(listing, pb.ListExchangesRequest())
-    second = paging.cut_page(listing, pb.ListExchangesRequest(page_token=first.next_token))
+    first = await paging.cut_page(listing, pb.ListExchangesRequest())
+    second = await paging.cut_page(listing, pb.ListExchangesRequest(page_token=first.next_token))
     assert [[each.name for each in page.entries] for page in (first, second)] == [["a", "b"], ["c"]]
+
+
+@pytest.mark.parametrize(("field", "key"), [("exchanges", "name"), ("bindings", "exchange")])
+async def test_listing_pauses_for_other_tasks_and_leaves_out_what_they_remove(store, monkeypatch, field, key):
+    monkeypatch.setattr(turns.Turn, "is_over", lambda _: True)
+    listing = asyncio.create_task(store.call(f"List{field.title()}"), eager_start=True)
+    await store.call("DeleteExchange", exchange="f")
+    names = [getattr(each, key) for each in getattr(await listing, field)]
+    assert [name for name in names if len(name) == 1] == NAMES[:-1]
+
+
+async def test_page_whose_entries_were_all_removed_leads_to_the_next():
+    listing = Listing("abc", lambda name: (name,), lambda name: pb.Exchange(name=name), exists="c".__eq__)
+    first = await paging.cut_page(listing, pb.ListExchangesRequest(page_size=2))
+    second = await paging.cut_page(listing, pb.ListExchangesRequest(page_token=first.next_token))
+    assert (first.entries, second) == ([], paging.Page([pb.Exchange(name="c")]))
