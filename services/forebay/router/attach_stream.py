@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
 
-from forebay.common.errors import UnavailableError
+from forebay.common.errors import InvalidArgumentError, UnavailableError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.frames import FrameConnection
 from forebay.router.attachment import LINK_CLOSED, Attachment
@@ -38,7 +38,7 @@ class AttachStream:
         """Serve a gRPC stream, whose first request is `opening`.
 
         Responses are written rather than yielded, because each generator layer adds latency. Raises `UnavailableError`
-        after `end`, or if the process was declared dead.
+        after `end`, or if the process was declared dead, and `InvalidArgumentError` for a request beyond the limits.
         """
         with self._serving(opening, requests) as reading:
             await write(pb.AttachResponse(welcome=self._attachment.welcome()))
@@ -48,6 +48,8 @@ class AttachStream:
                     for response in responses:
                         await write(response)
                 await self._wakeup.wait()
+            if reading.done() and isinstance(error := reading.exception(), InvalidArgumentError):
+                raise error
 
     async def run_socket(self, opening: pb.AttachRequest, connection: FrameConnection[pb.AttachRequest]) -> None:
         """Serve a client process's `Attach` stream over a plain socket instead of gRPC.

@@ -13,6 +13,7 @@ from forebay.common.errors import UnavailableError, invalid_field
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceServicer as GeneratedServicer
 from forebay.pb.router.v1.router_pb2_grpc import add_RouterServiceServicer_to_server
+from forebay.router.attach_requests import read_attach_request
 from forebay.router.attach_stream import AttachStream
 from forebay.router.links.link_stream import LinkStream
 from forebay.router.node import RouterNode
@@ -305,8 +306,11 @@ def add_to_server(servicer: RouterServicer, server: grpc.aio.Server) -> None:
     link: Handler = grpc.stream_stream_rpc_method_handler(
         servicer.Link, pb.LinkRequest.FromString, pb.LinkRequest.SerializeToString
     )
-    # This replaces the generated handler of Link.
-    server.add_registered_method_handlers(SERVICE, {"Link": link})
+    attach: Handler = grpc.stream_stream_rpc_method_handler(
+        servicer.Attach, read_attach_request, pb.AttachResponse.SerializeToString
+    )
+    # These replace the generated handlers.
+    server.add_registered_method_handlers(SERVICE, {"Link": link, "Attach": attach})
 
 
 def stopping() -> UnavailableError:

@@ -18,6 +18,7 @@ from forebay.common.security.certificates import CertificateDirectory
 from forebay.common.security.tls import SocketTls
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.frames import FrameConnection, FrameError, unix_address
+from forebay.router.attach_requests import read_attach_request
 from forebay.runtime.grpc.connections import connection_limit
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketContext
 from forebay.runtime.network.acceptor import (
@@ -168,7 +169,7 @@ class SocketListeners:
         connection.finish(context.status)
 
     async def _handshake(self, accepted: socket.socket, peer: str) -> Connection | None:
-        connection = FrameConnection(pb.AttachRequest.FromString, self._server.settings.receive_limit)
+        connection = FrameConnection(read_attach_request, self._server.settings.receive_limit)
         try:
             options: dict[str, Any] = {}
             if self._tls:

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.message import ENVELOPE_BYTES
+from forebay.protocols.router.message import ENVELOPE_BYTES, parse_contents
 from forebay.runtime.grpc.response_size import receive_limit
 
 MAX_QUEUED = 1000
@@ -78,7 +78,7 @@ class Tracer:
 
 def _traced(parcel: pb.Parcel, next_hop: str, max_bytes: int) -> Iterator[pb.TracedMessage]:
     try:
-        messages = pb.Messages.FromString(parcel.messages).messages
+        messages = parse_contents(parcel.messages)
     except DecodeError:
         return  # the recipient rejects malformed parcels
     for sequence, message in enumerate(messages, parcel.first):

@@ -12,6 +12,7 @@ import pytest
 from grpc import StatusCode
 
 from forebay.client.router import DroppedError, OutcomeUnknownError, QueueLimits
+from forebay.common.grpc.proto_wire import repeated
 from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
@@ -19,6 +20,7 @@ from forebay.router.gateway import gateway
 from support.common.direct import insecure_channel
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
+from support.common.large_maps import map_entries
 from support.router.stub_subscriptions import ack, read, subscribe
 from support.router.threads import Inbox
 
@@ -271,3 +273,13 @@ async def test_draining_subscriber_gets_its_queued_messages_and_refuses_new_ones
     await ack(stream, *await read(stream, 1))
     await asyncio.gather(*accepted)
     assert await stream.read() is grpc.aio.EOF
+
+
+async def test_message_with_too_many_fields_is_refused_before_it_is_parsed(router):
+    async with insecure_channel(router.address) as channel:
+        send = channel.unary_unary("/forebay.router.v1.RouterService/Send")
+        error = await failure(send(repeated(2, [map_entries(65_536)])))
+    assert (error.code, error.message) == (
+        StatusCode.INVALID_ARGUMENT,
+        "messages[0].fields has 65536 entries: send at most 65535",
+    )

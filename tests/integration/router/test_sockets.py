@@ -16,7 +16,9 @@ from forebay.client.channels import open_channel
 from forebay.client.router import Process, ProcessSettings, socket_call, stream
 from forebay.common.network.address import Address
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from support.common.certificate_authority import CertificateAuthority
+from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.common.link_model import Link
 from support.common.lossy_proxy import TcpProxy
@@ -232,3 +234,18 @@ async def test_socket_offer_that_reaches_another_local_router_falls_back_to_grpc
     sockets(wanted).offer = lambda: offer
     async with Process.connect(wanted.address, "one", tls=certificate("shop")):
         assert (transports(wanted), transports(other)) == (["grpc"], [])
+
+
+@pytest.mark.parametrize("kind", ["unix", "grpc"])
+async def test_request_with_too_many_births_is_refused_whole(stack, kind):
+    router = await start(stack, kind)
+    if kind == "unix":
+        call = await greet(stack, router)
+    else:
+        call = RouterServiceStub(await stack.enter_async_context(insecure_channel(router.address))).Attach()
+        await call.write(pb.AttachRequest(hello=pb.Hello(process="raw")))
+    await call.read()
+    await call.write(pb.AttachRequest(births=[pb.Birth(name=f"t{number}") for number in range(10_001)]))
+    error = await final_error(call)
+    assert error.code() == grpc.StatusCode.INVALID_ARGUMENT
+    assert "births has 10001 items: send at most 10000 in one request" in error.details()

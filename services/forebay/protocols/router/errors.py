@@ -29,9 +29,9 @@ class FieldTypeError(CoreError):
 
 
 class MessageTooLargeError(CoreError):
-    """A message exceeds the size that routers carry."""
+    """A message exceeds the size, or the number of fields, that routers carry."""
 
-    def __init__(self, size: int, limit: int) -> None:
-        super().__init__(f"the message has {size} bytes with its name and fields, above the limit of {limit}: split it")
+    def __init__(self, size: int, limit: int, unit: str = "bytes with its name and fields") -> None:
+        super().__init__(f"the message has {size} {unit}, above the limit of {limit}: split it")
         self.size = size
         self.limit = limit

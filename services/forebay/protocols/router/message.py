@@ -1,12 +1,14 @@
 """The `Message` class, and its encoding in batches (parcels)."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from operator import add
 from typing import Any, NamedTuple
 
 from google.protobuf.message import DecodeError
 
+from forebay.common.errors import InvalidArgumentError
+from forebay.common.grpc.map_limit import MAX_MAP_ENTRIES, UNCOUNTED_BYTES, check_maps
 from forebay.common.grpc.proto_wire import VARINT, field_header, field_headers, tag, varint
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.errors import FieldTypeError, MessageTooLargeError
@@ -233,6 +235,8 @@ def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> byte
 def encode_checked(name: str, body: bytes, fields: Fields | None, correlation: int) -> bytes:
     """Serialize one message like `encode`. Raises `MessageTooLargeError` if routers cannot carry it."""
     if fields or correlation or not (name and body):
+        if fields and len(fields) > MAX_MAP_ENTRIES:
+            raise MessageTooLargeError(len(fields), MAX_MAP_ENTRIES, "fields")
         encoded = encode(name, body, fields or {}, correlation)
     else:
         encoded = plain_prefix(name, len(body)) + body
@@ -246,6 +250,16 @@ def wrap_each(contents: list[bytes]) -> list[bytes]:
     return list(map(add, field_headers(_MESSAGES, map(len, contents)), contents, strict=True))
 
 
+def parse_contents(data: bytes) -> Sequence[pb.Message]:
+    """Parse the `messages` of a parcel. Raises `DecodeError` if one is malformed or has too many fields."""
+    if len(data) > UNCOUNTED_BYTES:
+        try:
+            check_maps(pb.Messages, data)
+        except InvalidArgumentError as error:
+            raise DecodeError(error.message) from None
+    return pb.Messages.FromString(data).messages
+
+
 def decode(parcel: pb.Parcel, deadline: float = 0.0) -> list[Message]:
     """Parse the messages in a received batch.
 
@@ -256,7 +270,7 @@ def decode(parcel: pb.Parcel, deadline: float = 0.0) -> list[Message]:
     first = parcel.first
     if parcel.count > MAX_PARCEL_MESSAGES:
         raise DecodeError(f"count is {parcel.count}: send at most {MAX_PARCEL_MESSAGES} messages in one parcel")
-    contents = pb.Messages.FromString(parcel.messages).messages
+    contents = parse_contents(parcel.messages)
     if len(contents) != parcel.count:
         raise DecodeError(f"count is {parcel.count}, but it holds {len(contents)} messages")
     if max(first, parcel.floor) > _MAX_INT:

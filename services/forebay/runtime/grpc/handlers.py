@@ -16,6 +16,7 @@ from forebay.common.cancellation import detach, shielded
 from forebay.common.errors import InvalidArgumentError, ServiceError
 from forebay.common.grpc.heartbeats import HEARTBEATS, HeartbeatWriter
 from forebay.common.grpc.login_metadata import Metadata
+from forebay.common.grpc.map_limit import with_map_limit
 from forebay.common.grpc.reads import read_message
 from forebay.common.grpc.status import as_status
 from forebay.runtime.grpc.incoming_requests import LARGE_BYTES, IncomingRequests
@@ -48,7 +49,8 @@ def wrap_handler(handler: Handler, around: Around, incoming: IncomingRequests) -
     """
     behavior = getattr(handler, shape_of(handler))
     receive = _all_requests if handler.request_streaming else _single_request
-    requests = partial(Requests, incoming, handler.request_deserializer)
+    parse = handler.request_deserializer
+    requests = partial(Requests, incoming, with_map_limit(parse) if parse else None)
     wrap = _streaming if handler.response_streaming else _unary
     make = getattr(grpc, f"stream_{_side(handler.response_streaming)}_rpc_method_handler")
     wrapper: Handler = make(wrap(behavior, requests, receive, around), None, handler.response_serializer)

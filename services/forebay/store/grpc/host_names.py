@@ -14,6 +14,7 @@ from google.protobuf.message import DecodeError, Message
 
 from forebay.common.errors import InvalidArgumentError
 from forebay.common.grpc.login_metadata import QUALIFIED_RESPONSES, read_virtual_host
+from forebay.common.grpc.map_limit import with_map_limit
 from forebay.common.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.handlers import Handler, shape_of
@@ -38,7 +39,7 @@ def with_chosen_host(call: grpc.HandlerCallDetails, handler: Handler) -> Handler
     if not host or call.method not in METHODS:
         return handler
     shape = shape_of(handler)
-    read = partial(_read, host, handler.request_deserializer or bytes)
+    read = partial(_read, host, with_map_limit(handler.request_deserializer or bytes))
     write = handler.response_serializer
     if write and QUALIFIED_RESPONSES not in metadata:
         write = partial(_write, host, write)

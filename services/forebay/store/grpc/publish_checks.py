@@ -120,21 +120,24 @@ class CheckedBatches:
         faulty: dict[int, pb.Message] = {}
         for position, content in enumerate(messages.contents):
             try:
-                checked.append(self._check_one(content))
+                checked.append(self._check_one(content, messages.unparsed.get(position)))
             except MESSAGE_FAULTS as error:
                 checked.append(pb.Message())
                 faults[position] = Fault(error.message[:MAX_REASON_LENGTH])
                 faults[position].code = error.code.value[0]
                 self._refused(faults[position])
-                with suppress(DecodeError):
-                    faulty[position] = _routable(content)
+                if position not in messages.unparsed:
+                    with suppress(DecodeError):
+                        faulty[position] = _routable(content)
         rest = Messages.of(checked)
         rest.origin = messages.origin
         rest.faults = faults
         rest.faulty = faulty
         return rest
 
-    def _check_one(self, content: bytes) -> pb.Message:
+    def _check_one(self, content: bytes, known_error: InvalidArgumentError | None) -> pb.Message:
+        if known_error:
+            raise known_error
         try:
             message = pb.Message.FromString(content)
         except DecodeError:
@@ -153,6 +156,8 @@ class CheckedBatches:
 
         Return whether any of them has a delay or is a retained MQTT message.
         """
+        if messages.unparsed:
+            raise next(iter(messages.unparsed.values()))
         session = self._session
         restricted = self._session.principal.restricted
         if len(messages.contents) > 1 and messages.plain_address is not None:

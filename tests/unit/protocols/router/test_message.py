@@ -2,7 +2,7 @@ import pytest
 from google.protobuf.message import DecodeError
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.errors import FieldTypeError
+from forebay.protocols.router.errors import FieldTypeError, MessageTooLargeError
 from forebay.protocols.router.flags import Flag
 from forebay.protocols.router.message import (
     MAX_PARCEL_MESSAGES,
@@ -15,7 +15,9 @@ from forebay.protocols.router.message import (
     encode_checked,
     encode_correlated,
     plain_prefix,
+    wrap_each,
 )
+from support.common.large_maps import map_entries
 
 
 def parcel(*contents, **head):
@@ -103,3 +105,10 @@ def test_parcel_with_too_many_messages_is_refused():
     assert len(decode(parcel(*[empty] * MAX_PARCEL_MESSAGES))) == MAX_PARCEL_MESSAGES
     with pytest.raises(DecodeError, match="count is 16385: send at most 16384"):
         decode(parcel(*[empty] * (MAX_PARCEL_MESSAGES + 1)))
+
+
+def test_message_with_too_many_fields_is_neither_sent_nor_parsed():
+    with pytest.raises(MessageTooLargeError, match="65536 fields, above the limit of 65535"):
+        encode_checked("m", b"", dict.fromkeys(map(str, range(65_536)), 1), 0)
+    with pytest.raises(DecodeError, match="fields has 65536 entries"):
+        decode(parcel(*wrap_each([map_entries(65_536)])))

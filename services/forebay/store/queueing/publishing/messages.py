@@ -5,7 +5,10 @@ from functools import cached_property
 from itertools import repeat
 from typing import TYPE_CHECKING, NamedTuple
 
+from google.protobuf.message import DecodeError
+
 from forebay.common.errors import FieldViolation, InvalidArgumentError
+from forebay.common.grpc.map_limit import UNCOUNTED_BYTES, check_maps
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.octets_pb2 import MigrationOctets, PublishOctets
 from forebay.store.queueing.publishing.publishers import GRPC_CLIENT, STORE, PublisherRules
@@ -66,6 +69,11 @@ class Messages:
         """
         self.faults: dict[int, Fault] = {}
         """The reason for refusing each invalid or forbidden message, by its index in the batch.
+
+        In the batch itself, each such message is replaced by an empty one.
+        """
+        self.unparsed: dict[int, InvalidArgumentError] = {}
+        """The error for each large message that is malformed or has too many headers, by its index in the batch.
 
         In the batch itself, each such message is replaced by an empty one.
         """
@@ -167,16 +175,41 @@ class PublishBatch(NamedTuple):
 
 
 def read_batch(request: bytes) -> PublishBatch:
-    """Deserialize a PublishRequest without parsing its messages. Raises `DecodeError`."""
+    """Deserialize a PublishRequest without parsing its messages.
+
+    Raises `DecodeError`, and `InvalidArgumentError` if a migrated message has too many headers.
+    """
     raw = PublishOctets.FromString(request)
     origin = pb.Origin.FromString(raw.origin) if raw.HasField("origin") else None
     messages = Messages(list(raw.messages), lambda: pb.PublishRequest.FromString(request).messages, origin)
-    messages.forwarding = raw.forwarding
     migration = raw.migration if raw.HasField("migration") else None
+    if migration is not None:
+        check_maps(pb.PublishRequest, request)
+    elif len(request) > UNCOUNTED_BYTES and max(map(len, messages.contents), default=0) > UNCOUNTED_BYTES:
+        messages = _within_header_limit(messages)
+    messages.forwarding = raw.forwarding
     held = raw.held_keys if raw.keep_key_order else None
     return PublishBatch(
         raw.publisher, raw.first, messages, len(request), raw.owner, raw.acquire, raw.isolate_faults, migration, held
     )
+
+
+def _within_header_limit(messages: Messages) -> Messages:
+    """Return a batch without the messages that have too many headers. See `Messages.unparsed`."""
+    errors = {}
+    for position, content in enumerate(messages.contents):
+        try:
+            check_maps(pb.Message, content, "messages.")
+        except InvalidArgumentError as error:
+            errors[position] = error.with_traceback(None)  # The traceback would keep the request in memory.
+        except DecodeError:
+            errors[position] = malformed_messages()
+    if not errors:
+        return messages
+    contents = [b"" if position in errors else content for position, content in enumerate(messages.contents)]
+    rest = Messages(contents, lambda: map(pb.Message.FromString, contents), messages.origin)
+    rest.unparsed = errors
+    return rest
 
 
 def malformed_messages() -> InvalidArgumentError:
