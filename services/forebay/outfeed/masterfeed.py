@@ -6,7 +6,7 @@ that wants it.
 
 import asyncio
 from bisect import bisect_right
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -41,6 +41,8 @@ log = structlog.stdlib.get_logger(__name__)
 YIELD_ARTICLES = 256
 """Number of articles to parse before yielding to the event loop."""
 YIELD_BYTES = 1 << 20
+FAN_OUT_OFFERS = 100_000
+"""Maximum number of articles times peers that are fanned out without a chance to pause."""
 MAX_INTAKE_BYTES = 64 << 20
 """Maximum total size of the articles being processed at once."""
 MAX_UNKNOWN_PEERS = 20
@@ -136,6 +138,8 @@ class Masterfeed:
         self._pending: dict[bytes, Batch] = {}
         self._writing: dict[asyncio.Future[bool], float] = {}
         """The start time of each batch of articles in progress, keyed by its `Batch.done` future, oldest first."""
+        self._slices: deque[tuple[list[ArticleRef], list[int]]] = deque()
+        """The logged articles that no peer has got yet, and the bitmaps of their peers, in slices."""
         self._disk = DiskFullTracker()
         self._judging = asyncio.Lock()
         self._peer_numbers: Mapping[str, int] = {}
@@ -393,9 +397,9 @@ class Masterfeed:
         self._remember([key for key in set(keys) if not storage.history.seen(key)] if batch.recipients else keys, now)
         storage.bodies.add(zip(keys, bodies, strict=True))
         tokens = make_tokens(message_ids, keys, count(first), repeat(now), sizes, repeat(0), repeat(0))
-        self._fan_out(tokens, batch.peers)
         self.counts.accepted_bytes += sum(sizes)
         self._disk.stored()
+        await self._fan_out(tokens, batch.peers)
 
     def _remember(self, keys: Sequence[bytes], now: int) -> None:
         try:
@@ -404,7 +408,23 @@ class Masterfeed:
             # They are in the feed log and will be sent; at worst a duplicate is accepted later.
             log.error("accepted articles could not be added to the history", articles=len(keys), reason=str(error))
 
-    def _fan_out(self, tokens: list[ArticleRef], bitmaps: list[int]) -> None:
+    async def _fan_out(self, tokens: list[ArticleRef], bitmaps: list[int]) -> None:
+        """Pass logged articles to their peers, and let other tasks run in between if that takes long.
+
+        All batches share one line of slices. Peers thus get the articles in the order of the feed log, even if the task
+        of an earlier batch is paused or cancelled.
+        """
+        size = max(1, FAN_OUT_OFFERS // max(1, len(self.peerfeeds)))
+        self._slices.extend((tokens[at : at + size], bitmaps[at : at + size]) for at in range(0, len(tokens), size))
+        turn = Turn()
+        while self._slices and self._slices[0][0][0].seq <= tokens[-1].seq:
+            if turn.is_over():
+                await asyncio.sleep(0)
+                turn = Turn()
+            else:
+                self._fan_out_slice(*self._slices.popleft())
+
+    def _fan_out_slice(self, tokens: list[ArticleRef], bitmaps: list[int]) -> None:
         self.fan_out.head = tokens[-1].seq + 1
         distinct = set(bitmaps)
         for number in _bits(reduce(or_, distinct)):

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 import pytest
 from structlog.testing import capture_logs
 
+from forebay.common.turns import Turn
 from forebay.msgstore import DiskFullError, StoreFailedError
 from forebay.msgstore.disk import RealFile
 from forebay.outfeed.article_ref import message_key
@@ -570,3 +571,20 @@ async def test_judge_reports_an_article_being_written_as_a_duplicate(intake):
         assert intake.masterfeed.evaluate(content("a"))[1].verdict is DUPLICATE
         opening.set_result(None)
         await work
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+async def test_long_fan_out_pauses_and_is_not_overtaken_by_a_later_batch(intake, monkeypatch, is_cancelled):
+    monkeypatch.setattr("forebay.outfeed.masterfeed.FAN_OUT_OFFERS", 2)
+    peer = intake.peers[0]
+    first_head = intake.masterfeed.fan_out.head
+    # After two articles, the first batch pauses at every chance, so only the second can go on.
+    monkeypatch.setattr(Turn, "is_over", lambda _: len(peer.offered) >= 2 and asyncio.current_task() is first)
+    first = asyncio.create_task(intake.masterfeed.take([wire(name) for name in "abcd"], ()))
+    await eventually(lambda: peer.offered)
+    assert (peer.names, intake.masterfeed.fan_out.head) == (["a", "b"], first_head + 2)
+    if is_cancelled:
+        first.cancel()
+    await offer(intake, content("e"))
+    await asyncio.wait([first])
+    assert peer.names == intake.peers[1].names == list("abcde")
