@@ -2,9 +2,9 @@
 
     python -m bench.message_load SIDE {receive,stall,send,ask} ADDRESS MESSAGES BYTES
 
-The sides `ours`, `worker` and `workers` use our Python client, `calls`, `prefetch`, `group` and `pool` use generated
-gRPC stubs, and `rival` uses nats-py. Each program writes one line of JSON when it is ready, and one when it is done, in
-which `cpu` is the CPU time of the measured part.
+The sides `ours`, `fresh`, `worker` and `workers` use our Python client, `calls`, `prefetch`, `group` and `pool` use
+generated gRPC stubs, and `rival` uses nats-py. Each program writes one line of JSON when it is ready, and one when it
+is done, in which `cpu` is the CPU time of the measured part.
 """
 
 import asyncio
@@ -92,15 +92,15 @@ async def ours_stall(address: str, messages: int, size: int) -> None:
         report(got=received)
 
 
-async def ours_send(address: str, messages: int, size: int, *, balanced: bool = False) -> None:
+async def ours_send(address: str, messages: int, size: int, *, balanced: bool = False, warm_up: int = 0) -> None:
     from forebay.client.router import Process
 
     body = bytes(size)
     async with Process.connect(address, f"sender-{os.getpid()}") as process:
         sender = await process.thread("sender")
         recipient = "receivers" if balanced else "receiver"
-        if balanced:  # A sender that lasts has found the members, and may already fill their windows.
-            await asyncio.gather(*(sender.send_confirmed(recipient, "m", balanced=True) for _ in range(WARM_UP)))
+        # A sender that lasts has found the members, and may already fill their windows.
+        await asyncio.gather(*(sender.send_confirmed(recipient, "m", balanced=True) for _ in range(warm_up)))
         began, cpu = time.monotonic(), time.process_time()
         for _ in range(messages):
             sender.send(recipient, "m", body, balanced=balanced)
@@ -109,11 +109,11 @@ async def ours_send(address: str, messages: int, size: int, *, balanced: bool = 
         report(at=began, cpu=time.process_time() - cpu)
 
 
-async def pool_members(address: str, messages: int, size: int, *, members: int) -> None:
+async def pool_members(address: str, messages: int, size: int, *, members: int, warm_up: int = WARM_UP) -> None:
     """Handle jobs with the members of a pool, which all run in this process."""
     from forebay.client.router import Message, Process, Thread
 
-    received, done = -WARM_UP, asyncio.Event()
+    received, done = -warm_up, asyncio.Event()
 
     async def handler(thread: Thread, message: Message) -> None:
         nonlocal received
@@ -128,7 +128,9 @@ async def pool_members(address: str, messages: int, size: int, *, members: int) 
 
 
 worker_receive, workers_receive = partial(pool_members, members=1), partial(pool_members, members=4)
-worker_send = workers_send = partial(ours_send, balanced=True)
+worker_send = workers_send = partial(ours_send, balanced=True, warm_up=WARM_UP)
+fresh_receive = partial(pool_members, members=1, warm_up=0)
+fresh_send = partial(ours_send, balanced=True)
 
 
 async def ours_flood(address: str, messages: int, size: int) -> None:

@@ -62,9 +62,12 @@ class ReleaseRow(NamedTuple):
     counts_clients: bool
     target: float
     """The highest ratio of our CPU time to that of release 0.11.0."""
+    messages: int = 0
+    """The number of messages, if it is not that of the other rows."""
 
 
 RELEASE_ROWS = {
+    "release-pool-new": ReleaseRow("fresh", True, 0.5, messages=10_000),
     "release-pool": ReleaseRow("worker", True, 0.5),
     "release-pool-4": ReleaseRow("workers", True, 0.5),
     "release-calls-pool": ReleaseRow("pool", False, 0.75),
@@ -212,7 +215,8 @@ async def against_release(rows: Mapping[str, ReleaseRow], messages: int, rounds:
         codes = {"ours": CHECKOUT / "services", "released": released / "services"}
         servers = {name: await stack.enter_async_context(ours(code=code)) for name, code in codes.items()}
         for title, row in rows.items():
-            turns = {name: partial(cpu_per_message, row, code, servers[name], messages) for name, code in codes.items()}
+            count = row.messages or messages
+            turns = {name: partial(cpu_per_message, row, code, servers[name], count) for name, code in codes.items()}
             found = await in_turns(turns, rounds)
             ratio = found["ours"] / found["released"]
             costs = " ".join(f"{name}={nanoseconds / 1000:.1f}µs" for name, nanoseconds in found.items())

@@ -19,7 +19,7 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.announcer_bench --seconds 2 --rivals opentracker --rows announcer http-close udp-swarms
 	$(BENCH) bench.announcer_bench --seconds 1 --rounds 7 --rivals opentracker --rows grpc
 	$(BENCH) bench.router_bench --rows request tcp-request grpc-request calls-request router grpc calls calls-group calls-pool
-	$(BENCH) bench.router_bench --rounds 5 --rows release-pool release-pool-4 release-calls-pool release-calls-1024
+	$(BENCH) bench.router_bench --rounds 5 --rows release-pool-new release-pool release-pool-4 release-calls-pool release-calls-1024
 	$(BENCH) bench.conduit_bench --rows defaults large round-trip fleet identities
 	$(BENCH) bench.conduit_grpc_bench
 	$(BENCH) bench.calls_bench
