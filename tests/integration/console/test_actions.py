@@ -131,3 +131,22 @@ async def test_a_search_that_runs_out_of_time_continues_on_the_next_page(call, s
     [page] = await messages.browse(call._replace(form=Form(dict(URL(page.next_url).query))))
     assert [message.facts["Message ID"] for message in page.messages] == ["m8050"]
     assert not page.next_url
+
+
+async def test_replay_publishes_in_batches_and_keeps_the_order(call, store, monkeypatch):
+    async def count_and_publish(publisher, message):
+        nonlocal in_flight, most
+        in_flight += 1
+        most = max(most, in_flight)
+        await publish(publisher, message)
+        in_flight -= 1
+
+    bodies = [b"%d" % number for number in range(20)]
+    for body in bodies:
+        await dead_letter(store, body, "jobs")
+    in_flight = most = 0
+    publish = Publisher.publish
+    monkeypatch.setattr(Publisher, "publish", count_and_publish)
+    assert await messages.replay(call) == "Replayed: 20."
+    assert most > 1
+    assert await contents(store, "jobs") == [(body, 0) for body in bodies]
