@@ -203,6 +203,11 @@ def read_objects(values: Sequence[object]) -> list[ParsedManifest]:
     return results
 
 
+def parse_ahead(values: Sequence[object]) -> None:
+    """Parse manifests into the cache of `read_objects`. Call it in a thread, to keep that work off the event loop."""
+    _PARSED.map(values)
+
+
 def read_object(value: object, *, lenient: bool = False) -> ParsedManifest:
     """Parse one manifest without checking its references.
 

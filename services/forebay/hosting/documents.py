@@ -1,6 +1,7 @@
 """Builds the configuration document that services accept, and numbers its revisions outside Kubernetes."""
 
 import contextlib
+import json
 from pathlib import Path
 
 from forebay.api import Manifests, references
@@ -21,7 +22,9 @@ def build_document(manifests: Manifests, revision: int) -> ConfigDocument:
             name = f"{namespace}/{reference.name}"
             if not isinstance(reference, OptionalReference) or reference.key in manifests.secrets.get(name, {}):
                 secrets.setdefault(name, {})[reference.key] = Secret(manifests.secret(namespace, reference))
-    return ConfigDocument(revision, tuple(resource.manifest() for resource in manifests.resources), secrets)
+    # Keys are sorted as in a document that arrives over gRPC, so that the cache of parsed manifests serves both.
+    text = json.dumps([resource.manifest() for resource in manifests.resources], sort_keys=True)
+    return ConfigDocument(revision, tuple(json.loads(text)), secrets)
 
 
 def next_revision(directory: Path, above: int = 0) -> int:

@@ -15,7 +15,7 @@ from forebay.common.cancellation import shielded
 from forebay.common.errors import FailedPreconditionError, FieldViolation, NotFoundError
 from forebay.common.plurals import Count
 from forebay.common.qualified_names import DEFAULT_HOST
-from forebay.common.turns import in_turns
+from forebay.common.turns import ITEMS_PER_TURN, in_turns
 from forebay.lifecycle.catalog import CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.children import child_specs, read_child
 from forebay.lifecycle.manager import DesiredState, LifecycleBackend
@@ -92,7 +92,7 @@ class QueueBackend(LifecycleBackend):
         self._imports: dict[str, StoreImportSpec] = {}
         self._directory = directory
         self._open_store = open_store
-        self._specs = BatchCache(self._queue)
+        self._specs = BatchCache(self._queue, lambda entry: (entry.id, entry.name, entry.uid, id(entry.spec)))
         self._exchanges: dict[str, ConfiguredExchange] = {}
         self._handovers: dict[str, CatalogEntry] = {}
 
@@ -164,7 +164,9 @@ class QueueBackend(LifecycleBackend):
         No data is deleted. Returns the errors by resource name. See `LifecycleBackend`.
         """
         installed = Implementations()
-        queues = [queue for queue in self._specs.map(entries) if queue and queue.implementation in installed]
+        is_long = len(entries) > ITEMS_PER_TURN
+        specs = await asyncio.to_thread(self._specs.map, entries) if is_long else self._specs.map(entries)
+        queues = [queue for queue in specs if queue and queue.implementation in installed]
         queues = [self.policies.apply(queue) async for queue in in_turns(queues)]
         self._serving = self._serving or await self._open_store(self.store.spec, queues)
         broker = self._serving.broker

@@ -57,7 +57,7 @@ def is_foreign(value: object) -> bool:
     if not (isinstance(version, str) and isinstance(kind, str) and version and kind):
         return False
     group = version.partition("/")[0]
-    if _resembles(group, [GROUP, "forebay"]):
+    if group == GROUP or _resembles(group, [GROUP, "forebay"]):
         return False
     if "." not in group:
         return not _resembles(kind, [*RESOURCE_KINDS, "Secret"])
@@ -71,7 +71,7 @@ def is_mistyped_list(value: object) -> bool:
 
     Such a document would be skipped as another program's object, and its `items` would be ignored.
     """
-    if not isinstance(value, dict) or not is_foreign(value):
+    if not isinstance(value, dict) or "items" not in value or not is_foreign(value):
         return False
     items = value.get("items")
     if not isinstance(items, list):

@@ -7,8 +7,10 @@ from typing import Any, TypeVar
 
 import structlog
 
+from forebay.api.manifests import parse_ahead
 from forebay.common.cancellation import shielded
 from forebay.common.errors import UnimplementedError
+from forebay.common.turns import ITEMS_PER_TURN
 from forebay.runtime.config import changes
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
@@ -60,6 +62,7 @@ class Configuration:
             raise UnimplementedError("this service cannot evaluate a configuration without applying it")
         async with self._lock:
             whole = changes.merge(self._document, document) if merge else document
+            await _parse_ahead(whole)
             plan = await self._service.plan(whole)
             found = await asyncio.to_thread(changes.compare, self._document, whole, self._service.resource)
             return Plan(plan.results, {**found, **plan.changes})
@@ -82,6 +85,7 @@ class Configuration:
             await self._activate(replace(self._document, revision=self.revisions.current))
 
     async def _activate(self, document: ConfigDocument) -> None:
+        await _parse_ahead(document)
         results = await self._apply(document)
         if self._service is None or changes.contains(document, self._service.resource):
             self._document = document
@@ -96,3 +100,9 @@ class Configuration:
                 "resource not applied", resource=resource, problems=[": ".join(problem) for problem in violations]
             )
         log.info("configuration applied", revision=document.revision, resources=len(results), refused=[*refused])
+
+
+async def _parse_ahead(document: ConfigDocument) -> None:
+    """Parse a large document in a thread. The service reads it without a pause, and then finds it in the cache."""
+    if len(document.manifests) > ITEMS_PER_TURN:
+        await asyncio.to_thread(parse_ahead, document.manifests)

@@ -68,9 +68,11 @@ def compare(before: ConfigDocument, after: ConfigDocument, service: Identity) ->
         return {}  # the service ignores such a document
     old, new = _declarations(before, service), _declarations(after, service)
     changes = {identity: Change(Action.REMOVE) for identity in old}
+    same_secrets = before.secrets == after.secrets
     for identity, declaration in new.items():
         if identity in old:
-            changes[identity] = Change(Action.UNCHANGED if old[identity].same_as(declaration) else Action.CHANGE)
+            is_same = old[identity].same_as(declaration, same_secrets=same_secrets)
+            changes[identity] = Change(Action.UNCHANGED if is_same else Action.CHANGE)
         else:
             changes[identity] = Change(Action.ADD)
     return changes
@@ -83,13 +85,14 @@ class _Declaration(NamedTuple):
     manifest: Mapping[str, Any]
     document: ConfigDocument
 
-    def same_as(self, other: _Declaration) -> bool:
+    def same_as(self, other: _Declaration, *, same_secrets: bool) -> bool:
         """Return whether this version of a resource would behave like `other`.
 
-        The check is fast for an unchanged manifest, for which `read_objects` returns the same object.
+        `same_secrets` says whether both documents have the same Secrets. The check is then fast for an unchanged
+        manifest, for which `read_objects` returns the same object.
         """
         resource = self.reading.resource
-        if resource and resource is other.reading.resource and self.document.secrets == other.document.secrets:
+        if resource and resource is other.reading.resource and same_secrets:
             return True
         return _content(*self) == _content(*other)
 
