@@ -5,6 +5,8 @@ import fcntl
 import os
 import socket
 import struct
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 from support.common.processes import LIBC
@@ -22,8 +24,19 @@ def isolate_network() -> None:
     _start_loopback()
 
 
+@contextmanager
+def isolated_network() -> Iterator[None]:
+    """Do the same for a block. Threads that it starts stay in the new namespace, so none may outlast it."""
+    with Path("/proc/thread-self/ns/net").open() as former:
+        isolate_network()
+        try:
+            yield
+        finally:
+            os.setns(former, CLONE_NEWNET)
+
+
 def isolate_network_as_user() -> None:
-    """Do the same without root, through a user namespace. The process must have only one thread."""
+    """Isolate the network without root, through a user namespace. The process must have only one thread."""
     # Some systems allow the namespace, but nothing inside it. There is no way back, so a child tries first.
     child = os.fork()
     if child == 0:

@@ -56,6 +56,7 @@ class S3Server:
             region=REGION,
             endpoint_override=self.endpoint,
             allow_bucket_creation=True,
+            background_writes=False,  # Arrow's own threads may be in another network namespace.
             retry_strategy=AwsStandardS3RetryStrategy(max_attempts=1),
             connect_timeout=REQUEST_TIMEOUT,
             request_timeout=REQUEST_TIMEOUT,
