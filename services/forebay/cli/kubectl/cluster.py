@@ -1,7 +1,8 @@
 """Looks up Forebay's resources and pods in a cluster."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import cached_property
 from typing import get_args
 
 from forebay.api import read_objects
@@ -22,6 +23,8 @@ ALL_KINDS = sorted(SERVICES, key=lambda kind: kind != "Outfeed")
 
 The first kind takes precedence over the others. That is Outfeed, because such a name has always meant an Outfeed.
 """
+type Key = tuple[str, str, str]
+"""The namespace, kind and name of a resource."""
 
 
 class ServiceNotFoundError(InputError):
@@ -44,6 +47,24 @@ class Inventory:
     def of(self, kind: str) -> list[Resource]:
         """Return the resources of one kind."""
         return [resource for resource in self.resources if resource.kind == kind]
+
+    @cached_property
+    def pods_by_owner(self) -> Mapping[Key, Sequence[Pod]]:
+        """The pods of each resource that has any."""
+        return _grouped(self.pods, lambda pod: (pod.namespace, *pod.owner))
+
+    @cached_property
+    def children_by_parent(self) -> Mapping[Key, Sequence[Resource]]:
+        """The child resources of each resource that has any."""
+        children = (resource for resource in self.resources if RESOURCE_KINDS[resource.kind].parent_field)
+        return _grouped(children, lambda child: child.parent_key)
+
+
+def _grouped[T](items: Iterable[T], key: Callable[[T], Key]) -> dict[Key, list[T]]:
+    groups: dict[Key, list[T]] = {}
+    for item in items:
+        groups.setdefault(key(item), []).append(item)
+    return groups
 
 
 def inventory(kubectl: Kubectl) -> Inventory:

@@ -31,9 +31,9 @@ class Branch:
     def of(cls, resource: Resource, inventory: Inventory) -> Self:
         """Build the tree of one resource for `kubectl forebay status`, with its pods and child resources."""
         key = resource.namespace, resource.kind, resource.name
-        pods = [pod for pod in inventory.pods if (pod.namespace, *pod.owner) == key]
-        # A child has no children of its own. Skipping the search matters, because there may be thousands of peers.
-        children = [] if resource.kind in CHILDREN else _children(inventory, key)
+        pods = inventory.pods_by_owner.get(key, ())
+        found = inventory.children_by_parent.get(key, ())
+        children = sorted(found, key=lambda child: (CHILDREN.index(child.kind), child.name))
         return cls(resource, _by_name(pods), [cls.of(child, inventory) for child in children])
 
 
@@ -62,12 +62,6 @@ def find_trees(inventory: Inventory, text: str) -> list[Branch]:
     if not found:
         raise not_found(kind, name, [resource.name for resource in inventory.of(kind)])
     return [Branch.of(resource, inventory) for resource in found]
-
-
-def _children(inventory: Inventory, key: tuple[str, str, str]) -> list[Resource]:
-    """Return a resource's children, sorted by kind and name."""
-    found = [resource for resource in inventory.resources if resource.parent_key == key]
-    return sorted(found, key=lambda child: (CHILDREN.index(child.kind), child.name))
 
 
 def _by_name[T: (Pod, Resource)](objects: Sequence[T]) -> list[T]:

@@ -2,6 +2,7 @@ import pytest
 
 from forebay.cli.errors import InputError
 from forebay.cli.kubectl.cluster import Inventory, parse_kind
+from forebay.cli.kubectl.objects import Resource
 from forebay.cli.kubectl.tree import find_trees, trees
 from unit.cli.kubectl.api_objects import (
     announcer,
@@ -149,3 +150,13 @@ def test_not_found_error_says_when_the_namespace_has_none_of_that_kind():
 @pytest.mark.parametrize("word", ["outfeed", "Outfeed", "outfeeds", "of", "outfeeds.forebay.dev"])
 def test_parse_kind_accepts_the_same_aliases_as_kubectl(word):
     assert parse_kind(word) == "Outfeed"
+
+
+def test_each_child_is_looked_at_a_fixed_number_of_times(monkeypatch):
+    lookups = []
+    parent_key = Resource.parent_key.fget
+    monkeypatch.setattr(Resource, "parent_key", property(lambda child: lookups.append(child) or parent_key(child)))
+    names = [f"hub{number}" for number in range(20)]
+    found = trees(Inventory([*map(outfeed, names), *(peerfeed(name, parent=name) for name in names)]))
+    assert [len(root.children) for root in found] == [1] * len(names)
+    assert len(lookups) <= 2 * len(names)
