@@ -270,7 +270,8 @@ def decode(parcel: pb.Parcel, deadline: float = 0.0) -> list[Message]:
     first = parcel.first
     if parcel.count > MAX_PARCEL_MESSAGES:
         raise DecodeError(f"count is {parcel.count}: send at most {MAX_PARCEL_MESSAGES} messages in one parcel")
-    contents = parse_contents(parcel.messages)
+    # A broadcast that a router has stored was accepted under the limits of its time, and its sender cannot repeat it.
+    contents = pb.Messages.FromString(parcel.messages).messages if parcel.held_for else parse_contents(parcel.messages)
     if len(contents) != parcel.count:
         raise DecodeError(f"count is {parcel.count}, but it holds {len(contents)} messages")
     if max(first, parcel.floor) > _MAX_INT:

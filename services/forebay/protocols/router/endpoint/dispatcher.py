@@ -276,6 +276,8 @@ class InboundDispatcher:
 
     def _unreadable(self, parcel: pb.Parcel, error: DecodeError) -> None:
         log.error("cannot decode a batch of received messages", sender=parcel.sender, recipient=parcel.recipient)
+        if thread := self._process.threads.get(parcel.held_for):  # Otherwise the rest of its backlog would never come.
+            self.broadcasts.received_held(parcel, thread)
         extra = f"process {self._process.name} cannot decode the parcel: {error}"
         self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_UNREADABLE, extra)
 

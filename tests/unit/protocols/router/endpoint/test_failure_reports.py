@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 
@@ -21,7 +22,9 @@ from forebay.client.router import (
 )
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import RETRANSMITTED
+from forebay.protocols.router.message import wrap_each
 from forebay.router.settings import NameRule
+from support.common.large_maps import map_entries
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
@@ -335,6 +338,25 @@ async def test_broadcast_that_was_held_for_one_member_is_not_repeated_to_another
     await settle()
 
     assert (len(slow.messages), len(quick.messages)) == (1, 0)
+
+
+@pytest.mark.parametrize("is_readable", [True, False], ids=["too many fields", "damaged"])
+@scenario()
+async def test_held_broadcast_is_delivered_whatever_its_fields_and_confirmed_even_if_damaged(domain, is_readable):
+    process, inbox = await domain.process("viewers"), Inbox()
+    (await process.thread("slow", inbox)).join("news")
+    await settle()
+    held = pb.Parcel(sender="shop@local", recipient="news@local", first=1, count=1, floor=1, flags=Flag.MULTICAST)
+    held.messages = wrap_each([map_entries(65_536)])[0] if is_readable else b"\xff"
+    held.held_for = "slow"
+    held.held_ticket = 7
+
+    with patch.object(type(process.outgoing), "confirm_held") as confirm:
+        process.receive(pb.AttachResponse(freight=pb.Freight(parcels=[held])))
+    await settle()
+
+    confirm.assert_called_once_with("slow", 7)
+    assert len(inbox.messages) == is_readable
 
 
 @scenario()
