@@ -1,4 +1,4 @@
-"""The examples of the last release work with this code."""
+"""The examples and tutorials of the last release work with this code."""
 
 import os
 import shutil
@@ -10,8 +10,10 @@ import pytest
 from compat.released_code import extract
 from support.common.commands import run_command
 from support.common.environment import CHECKOUT
+from support.common.manual import DOCS, shell_script
 from support.common.prerequisites import missing
 from support.common.releases import LAST_RELEASE
+from support.common.tutorials import run_isolated
 
 pytestmark = pytest.mark.slow
 
@@ -77,3 +79,19 @@ def test_example_passes_the_tests_of_its_successor(tree, file):
     options = "--tb=short", "-m", "not long", "-o", "faulthandler_timeout=0"
     selection = "-k", " and ".join(f"not {name}" for name in OF_THE_NEW_RECIPE)
     run(tree, sys.executable, "-m", "pytest", *options, *selection, f"tests/integration/{file}")
+
+
+def tutorials(docs):
+    """Return the script of each page's tutorial."""
+    paths = (path for path in sorted(docs.rglob("*.md")) if "\n## Tutorial\n" in path.read_text())
+    return [shell_script(str(path.relative_to(docs).with_suffix("")), "Tutorial", docs) for path in paths]
+
+
+@pytest.mark.long("the further tutorials")
+@pytest.mark.external
+@pytest.mark.timeout(3600)
+def test_tutorials_that_have_changed_since_the_release_work_as_they_were_released(tmp_path, tmp_path_factory):
+    current = tutorials(DOCS)
+    for script in tutorials(extract(LAST_RELEASE, tmp_path, "docs") / "docs"):
+        if script not in current:
+            run_isolated(script, tmp_path_factory.mktemp("tutorial"))

@@ -3,16 +3,14 @@
 import os
 import re
 import subprocess
-from pathlib import Path
 
 import pytest
 import yaml
 
-from support.common.environment import CACHE, CHECKOUT, FOREBAY
+from support.common.environment import CHECKOUT, FOREBAY
 from support.common.manual import DOCS, assert_shown_output, blocks, shell_script
-from support.common.prerequisites import missing
 from support.common.tour import VARYING, assert_memory_was_freed
-from support.spark.jvm import JAVA_OPTIONS
+from support.common.tutorials import run_isolated
 from support.suite.cases import long_except
 
 PAGES = sorted(
@@ -83,39 +81,3 @@ def test_tour_without_a_cluster_prints_what_the_page_shows(tmp_path):
 def test_manifest_in_the_tour_is_that_of_its_example(heading, file):
     [shown] = [yaml.safe_load(text) for language, _, text in blocks("tour", heading) if language == "yaml"]
     assert shown in yaml.safe_load_all((CHECKOUT / "examples" / "tour" / file).read_text())
-
-
-def programs_without_java(tmp_path):
-    directory = tmp_path / "programs"
-    directory.mkdir()
-    for each in Path("/usr/bin").iterdir():
-        if each.name != "java":
-            (directory / each.name).symlink_to(each)
-    return directory
-
-
-def run_isolated(script, tmp_path):
-    """Run a script that starts services in its own network namespace, and return its output."""
-    if os.geteuid():
-        missing("the tutorials use fixed ports, and a network namespace needs root")
-    assert "forebay up" in script
-    # When the shell exits, the PID namespace ends whatever the tutorial left running.
-    command = [
-        # Spark gives a Python worker ten seconds to start, which other tests could otherwise use up.
-        *("nice", "-n", "-10"),
-        "unshare",
-        "--net",
-        "--pid",
-        "--mount-proc",
-        "--kill-child",
-        "bash",
-        "-exc",
-        f"ip link set lo up\n{script}",
-    ]
-    environment = {"PATH": f"{FOREBAY.parent}:/usr/bin:/bin:/usr/sbin:{CACHE}/clients/bin", "HOME": str(tmp_path)}
-    environment["JAVA_TOOL_OPTIONS"] = JAVA_OPTIONS
-    if "SparkSession" in script:
-        environment["PATH"] = f"{FOREBAY.parent}:{programs_without_java(tmp_path)}:/usr/sbin"
-    result = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stdout[-2000:] + result.stderr[-4000:]
-    return result.stdout

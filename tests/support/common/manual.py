@@ -1,6 +1,7 @@
 """Turns a section of the manual into a shell script, and checks the output that the section shows."""
 
 import re
+from pathlib import Path
 
 from support.common.environment import CHECKOUT
 
@@ -13,20 +14,20 @@ until grep -qs 127.0.0.1 up.out; do kill -0 $!; sleep 0.1; done
 """
 
 
-def blocks(page: str, heading: str) -> list[tuple[str, str, str]]:
+def blocks(page: str, heading: str, docs: Path = DOCS) -> list[tuple[str, str, str]]:
     """Return the language, title and text of each code block in a section or subsection."""
-    _, level, rest, *_ = re.split(rf"\n(##+) {re.escape(heading)}\n", (DOCS / f"{page}.md").read_text())
+    _, level, rest, *_ = re.split(rf"\n(##+) {re.escape(heading)}\n", (docs / f"{page}.md").read_text())
     section = re.split(rf"\n#{{2,{len(level)}}} ", rest)[0]
     return BLOCK.findall(section)
 
 
-def shell_script(page: str, heading: str) -> str:
+def shell_script(page: str, heading: str, docs: Path = DOCS) -> str:
     """Return a script that runs the section's `sh` blocks, and saves each block with a `title` under that name.
 
     A block that starts with `forebay up` is left running, as in a second terminal.
     """
     script = ""
-    for language, title, text in blocks(page, heading):
+    for language, title, text in blocks(page, heading, docs):
         if title:
             script += f"cat > {title} <<'END_OF_FILE'\n{text}END_OF_FILE\n"
         elif language == "sh":
