@@ -167,7 +167,7 @@ class DeadLetterReplay(Mover):
 class ConsoleReplay(DeadLetterReplay):
     """The console's action, with a fake request."""
 
-    code = "services/forebay/console/kinds/messages.py"
+    code = "services/forebay/console/kinds/head_replay.py"
 
     async def run(self):
         async with self.source.client() as store:
