@@ -789,14 +789,18 @@ class DeliveryDispatcher:
         else:
             consumer.wake()
 
+    @property
+    def may_expire(self) -> bool:
+        """Whether messages may expire now.
+
+        A replaced primary must keep its messages, because its successor may need them for a repair.
+        """
+        return not self._core.defers_expiry and self.may_deliver(self._core.wake)
+
     def expire(self) -> None:
         """Dead-letter or remove the expired messages whose metadata is in memory."""
         core = self._core
-        if (
-            (next_expiry := core.backing.next_expiry())
-            and next_expiry <= (now := core.now_ms)
-            and not core.defers_expiry
-        ):
+        if (next_expiry := core.backing.next_expiry()) and next_expiry <= (now := core.now_ms) and self.may_expire:
             runs = core.backing.expire(now)
             core.counters.expired += total(runs)
             self._dead_letters.discard(runs, deaths.EXPIRED)
