@@ -168,11 +168,14 @@ class Candidate:
                 replicas = await self._survey([replica.name for replica in replicas], epoch)
                 decision = self._decide(replicas, evidence)
                 if decision.problem if forced else name in decision.eligible:
-                    new_identity = forced or (decision.damaged and self._lacks_unknown_messages(evidence))
-                    self.won = await self._record(
-                        epoch, Decision() if new_identity else decision, new_identity=new_identity
-                    )
-            if not self.won:
+                    if forced or (decision.damaged and self._lacks_unknown_messages(evidence)):
+                        self.won = await self._record_new_identity(epoch)
+                    else:
+                        self.won = await self._record(epoch, decision)
+            if self.won:
+                record = self._lease.record
+                log.info("elected primary", epoch=epoch, cluster=record.cluster, members=record.members)
+            else:
                 await self._lease.write(self._lease.record._replace(holder=""))
         finally:
             self._mirror.accepting = not self.won
@@ -186,28 +189,35 @@ class Candidate:
         volume = self._mirror.volume
         return not volume.damage_is_located or (volume.state.suspect and len(lease.members) != 1)
 
-    async def _record(self, epoch: int, decision: Decision, *, new_identity: bool) -> bool:
+    async def _record(self, epoch: int, decision: Decision) -> bool:
+        """Record in the Lease that this pod continues its cluster, and return whether that succeeded."""
         name, volume = self._cluster.name, self._mirror.volume
-        if new_identity:
-            if volume.state.damaged and not volume.damage.pending:
-                volume.damage.add(records=1)  # so that the loss is recorded
-            volume.damage_is_located = not volume.damage.pending
-            # A new identity makes the other replicas set their data aside rather than overwrite it.
-            volume.move_to(Position(), ())
-            alone = pb.ReplicaSetRecord(members=[name])
-            await volume.save(cluster=str(uuid4()), in_sync=alone, incomplete=False, damaged=False, suspect=False)
-        elif not volume.state.cluster:
+        if not volume.state.cluster:
             await volume.save(cluster=str(uuid4()), in_sync=pb.ReplicaSetRecord(members=[name]))
-        if not new_identity:
-            volume.damage_is_located = True
-            if decision.damaged:  # The damage stays pending until its messages are set aside.
-                await volume.save(damaged=False)
+        volume.damage_is_located = True
+        if decision.damaged:  # The damage stays pending until its messages are set aside.
+            await volume.save(damaged=False)
         members = (name, *(pod for pod in decision.eligible if pod != name))
         floor, floor_term = Point.within(volume.state.history, decision.floor)
         record = LeaseState(name, epoch, volume.state.cluster, members, floor, self._lease.record.mirrored, floor_term)
-        if not await self._lease.write(record):
+        return await self._lease.write(record)
+
+    async def _record_new_identity(self, epoch: int) -> bool:
+        """Start a new cluster with this pod's data, and return whether that succeeded.
+
+        The other replicas then set their data aside rather than overwrite it.
+        """
+        name, volume, cluster = self._cluster.name, self._mirror.volume, str(uuid4())
+        # The Lease comes first. After a crash in between, it matches no volume, and the next election compares all
+        # replicas. In the other order, the Lease would reject this volume as unrelated.
+        if not await self._lease.write(LeaseState(name, epoch, cluster, (name,), mirrored=self._lease.record.mirrored)):
             return False
-        log.info("elected primary", epoch=epoch, cluster=volume.state.cluster, members=members)
+        if volume.state.damaged and not volume.damage.pending:
+            volume.damage.add(records=1)  # so that the loss is recorded
+        volume.damage_is_located = not volume.damage.pending
+        volume.move_to(Position(), ())
+        alone = pb.ReplicaSetRecord(members=[name])
+        await volume.save(cluster=cluster, in_sync=alone, incomplete=False, damaged=False, suspect=False)
         return True
 
 

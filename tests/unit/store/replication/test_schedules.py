@@ -21,7 +21,7 @@ def test_random_fault_schedules_lose_no_confirmed_message(batch):
     assert sum(schedule.run(seed)["confirmed"] for seed in range(first, first + BATCH)) > BATCH
 
 
-@pytest.mark.parametrize("seed", [57, 87, 700, 819, 1060, 2242, 2407, 3651, 4987, 7419, 8284, 9685])
+@pytest.mark.parametrize("seed", [57, 87, 700, 819, 1060, 2242, 2407, 3651, 4987, 5398, 7419, 8284, 9685])
 def test_previously_failing_fault_schedules_pass(seed):
     assert schedule.run(seed)["confirmed"]
 
