@@ -3,6 +3,8 @@
     python -m bench.churn [--minutes 60] [--clients workers,grpc,amqp,mqtt,publishers]
 
 The last line compares the growth in each third of the run. It uses each minute's minimum, which a leak raises.
+Each new gRPC client and each `publish_many` call adds a publisher name, so memory grows for about 20 minutes, until the
+queues reach their limit of names. Judge the run by its last third.
 """
 
 import argparse

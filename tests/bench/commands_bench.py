@@ -1,4 +1,13 @@
-"""CPU time of commands and of the console with large inputs, each against a control in the same run."""
+"""CPU time of commands and of the console with large inputs, each against a control in the same run.
+
+    replay    `store replay` returns dead letters with a routing key each, against letters with one key. The Store's CPU
+              time counts too.
+    table     `store browse` prints a table to a terminal, against the same rows as JSON.
+    console   `forebay up` with many queues is idle for 100 seconds, from 15 seconds after one page view, against as
+              long before the view. It is measured once.
+
+With `--check`, the exit status is 1 if a ratio is above 2.
+"""
 
 import argparse
 import asyncio

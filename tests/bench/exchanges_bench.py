@@ -4,6 +4,7 @@
 
 Each binding leads to its own queue, and each message reaches one queue, except in a fanout exchange. Only the routing
 code is measured, without its cache, so the ratios are higher than those of a whole Store.
+A headers exchange may cost twice as much with 10,000 bindings as with 10.
 """
 
 import argparse

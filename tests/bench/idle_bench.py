@@ -2,7 +2,15 @@
 
     cd tests && ../.venv/bin/python -m bench.idle_bench [--clients N] [--rounds N] [--rows NAME...] [--check]
 
-docs/contributing/benchmarks.md describes the rows and the method.
+Each service is started twice, and the idle clients connect to one of the two, each with its own connection. Ten busy
+clients then send one small message at a time to both in turn. A row reports the service's CPU time per message, which
+may rise by 15%, and the 99th percentile of the time until the answer. `ROWS` names the two kinds of client of each row.
+
+The services have default settings, apart from the limits on NNTP connections and on a ConduitNode's peers. Nothing
+consumes the Store's messages, and the Outfeed's only peer is unreachable.
+
+In `conduit-stop`, the devices and their application connect to a ConduitNode, and are killed. The node then gets
+SIGTERM, and must exit with status 0 within ten seconds.
 """
 
 import argparse

@@ -12,6 +12,7 @@ Then two flows compete, of which the second starts later:
 
 The TCP proxy emulates a loss as one round trip of delay, without the kernel's reaction; see `TcpProxy`. The exit status
 is 1 if a cell misses a target. `burst_bench` measures bursts, and links that the kernel shapes.
+On a fast link with a long round trip, a flow that starts later can stay far behind.
 The results are valid only on an otherwise idle machine.
 """
 

@@ -18,7 +18,8 @@ messages in a call, `Request`, and `Subscribe` with its default prefetch. `calls
 The rows `release-*` divide CPU time by that of the last release, whose router and clients take turns with ours.
 `release-pool` and `release-pool-4` send with the Python client to a pool of one member and of four, and count all three
 processes. `release-calls-pool` and `release-calls-1024` count only the router. They use stubs, to a pool and to a
-subscriber with a prefetch of 1,024.
+subscriber with a prefetch of 1,024. `release-pool-new` is `release-pool` with a new sender, without the warm-up of 200
+jobs. The targets against 0.11.0 are 0.5 for the Python client, and 0.75 for the stubs.
 """
 
 import argparse

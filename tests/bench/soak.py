@@ -6,7 +6,8 @@ AMQP and MQTT clients that keep reconnecting use the same Store, and the example
 
 The last third of the run is compared with the middle third. Usage rises and falls as files are reclaimed, so a peak
 depends on how the cycles coincide; a leak raises the minimum too. The exit status is 1 if both still rise, or if a
-sample, a message or an article is missing at the end.
+sample, a message or an article is missing at the end. The table, an Outfeed's history and its outcome log are exempt,
+because they grow for longer than the run lasts.
 """
 
 import argparse
