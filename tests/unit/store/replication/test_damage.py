@@ -10,7 +10,7 @@ from forebay.msgstore.disk import RealFile
 from forebay.msgstore.queue_index import summary
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing import hub
-from forebay.store.replication.mirror import volume
+from forebay.store.replication.mirror import state_file, volume
 from support.store.hub import REJECT, RecordingConsumer
 from support.store.simulation.loop import PROCESS
 from support.store.simulation.network import API
@@ -290,6 +290,38 @@ def test_others_retain_their_data_if_all_replicas_have_lost_unknown_messages():
         assert len(await numbers(world, "source")) == COUNT - 1
         assert losses(world)["source"] >= 1
         assert sum(len(node.process.pod.volume.retained()) for node in world.nodes.values()) == 2
+
+    simulate(run)
+
+
+def test_elected_damaged_replica_no_longer_counts_as_damaged():
+    async def run(world):
+        await fill(world, BODY)
+        kill_and_corrupt_all(world)
+        for node in world.nodes.values():
+            node.start()
+        await world.until(lambda: world.primary)
+        assert not world.primary.pod.volume.state.damaged
+
+    simulate(run)
+
+
+def test_forced_promotion_of_a_replica_without_its_state_starts_a_new_cluster_and_records_a_loss():
+    async def run(world):
+        await fill(world, BODY)
+        former_cluster, chosen = world.primary.pod.volume.state.cluster, world.mirrors()[0]
+        for node in world.nodes.values():
+            node.kill()
+        (chosen.directory / state_file.NAME).write_bytes(b"unreadable")
+        chosen.start()
+        await asyncio.sleep(30)
+        assert (await world.on(chosen.process, chosen.process.pod._candidate.promote(accept_data_loss=True))).promoted
+        await world.until(lambda: world.primary)
+        await asyncio.sleep(10)
+        state = world.primary.pod.volume.state
+        assert state.cluster not in ("", former_cluster)
+        assert not state.damaged
+        assert world.primary.service._lifecycle.report.losses
 
     simulate(run)
 
