@@ -779,7 +779,7 @@ class LiveQueue:
         core = self.core
         self.dispatcher.expire()
         now = core.now_ms
-        if 0 < core.backing.next_expiry() <= now and not self.dead_letters.busy and self.dispatcher.may_expire:
+        if 0 < core.backing.next_expiry() <= now and not self.dead_letters.busy and self.dispatcher.allows_expiry():
             runs = await core.backing.expire_deep(now)
             core.counters.expired += total(runs)
             self.dead_letters.discard(runs, deaths.EXPIRED)
@@ -837,7 +837,11 @@ class LiveQueue:
     def _arm(self) -> None:
         """Set the queue's timer to its next deadline, such as the next message expiry or dead-letter retry."""
         core = self.core
-        if (next_expiry := core.backing.next_expiry()) and not self.dead_letters.busy and self.dispatcher.may_expire:
+        if (
+            (next_expiry := core.backing.next_expiry())
+            and not self.dead_letters.busy
+            and self.dispatcher.allows_expiry()
+        ):
             self._timer.set((next_expiry + 1) / 1000 - core.clock.wall())
         if (next_ids := self.deduplication.next_expiry_ms) < inf:
             self._timer.set(next_ids / 1000 + ID_EXPIRY_SECONDS - core.clock.wall())

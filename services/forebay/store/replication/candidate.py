@@ -207,7 +207,9 @@ class Candidate:
 
         The other replicas then set their data aside rather than overwrite it.
         """
-        name, volume, cluster = self._cluster.name, self._mirror.volume, str(uuid4())
+        name = self._cluster.name
+        volume = self._mirror.volume
+        cluster = str(uuid4())
         # The Lease comes first. After a crash in between, it matches no volume, and the next election compares all
         # replicas. In the other order, the Lease would reject this volume as unrelated.
         if not await self._lease.write(LeaseState(name, epoch, cluster, (name,), mirrored=self._lease.record.mirrored)):

@@ -314,10 +314,9 @@ def test_forced_promotion_of_a_replica_without_its_state_starts_a_new_cluster_an
             node.kill()
         (chosen.directory / state_file.NAME).write_bytes(b"unreadable")
         chosen.start()
-        await asyncio.sleep(30)
+        await world.until(lambda: (chosen.name, "NoPrimary") in world.problems())
         assert (await world.on(chosen.process, chosen.process.pod._candidate.promote(accept_data_loss=True))).promoted
-        await world.until(lambda: world.primary)
-        await asyncio.sleep(10)
+        await world.until(lambda: world.primary and world.primary.service.ready())
         state = world.primary.pod.volume.state
         assert state.cluster not in ("", former_cluster)
         assert not state.damaged

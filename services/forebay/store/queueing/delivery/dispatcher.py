@@ -789,18 +789,18 @@ class DeliveryDispatcher:
         else:
             consumer.wake()
 
-    @property
-    def may_expire(self) -> bool:
-        """Whether messages may expire now.
+    def allows_expiry(self) -> bool:
+        """Return whether messages may expire now.
 
-        A replaced primary must keep its messages, because its successor may need them for a repair.
+        A replaced primary must keep its messages, because its successor may need them for a repair. A primary that is
+        only in doubt wakes the queue once it leads again.
         """
         return not self._core.defers_expiry and self.may_deliver(self._core.wake)
 
     def expire(self) -> None:
         """Dead-letter or remove the expired messages whose metadata is in memory."""
         core = self._core
-        if (next_expiry := core.backing.next_expiry()) and next_expiry <= (now := core.now_ms) and self.may_expire:
+        if (next_expiry := core.backing.next_expiry()) and next_expiry <= (now := core.now_ms) and self.allows_expiry():
             runs = core.backing.expire(now)
             core.counters.expired += total(runs)
             self._dead_letters.discard(runs, deaths.EXPIRED)
