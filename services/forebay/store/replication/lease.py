@@ -3,6 +3,7 @@
 The Lease records the primary, its election term (epoch) and the in-sync replicas. It is updated by compare-and-swap.
 """
 
+from math import inf
 from typing import Any, NamedTuple
 
 from forebay.common.clock import Clock
@@ -78,6 +79,8 @@ class StoreLease(KubeLease):
         self.seconds = seconds
         self.record = LeaseState()
         """The content of the Lease as last read or written."""
+        self.written_at = -inf
+        """The monotonic time at which this pod began its last successful write."""
         self._owners = [owner] if owner else []
         self._body: dict[str, Any] | None = None
         self._changed_at = clock.monotonic()
@@ -121,10 +124,12 @@ class StoreLease(KubeLease):
         ours[MIRRORED] = "true" if record.mirrored else "false"
         metadata = {**body["metadata"], "annotations": {**(body["metadata"].get("annotations") or {}), **ours}}
         method, path = ("PUT", self._path) if self._body else ("POST", self._collection)
+        began = self._clock.monotonic()
         answer = await self._api.request(method, path, {**body, "metadata": metadata, "spec": spec})
         if (self._body and answer.status == MISSING) or self._epoch(answer) is None:
             return False
         self._remember(answer.body)
+        self.written_at = began
         return True
 
     def _field(self, name: str) -> Any:

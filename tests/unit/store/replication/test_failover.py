@@ -9,6 +9,8 @@ from forebay.api.v1alpha1 import Overflow
 from forebay.common.errors import FailedPreconditionError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.replication.mirror.volume import Volume
+from forebay.store.replication.pod import Pod
 from support.store.hub import CONFIRMED, DUPLICATE, REFUSED, RecordingConsumer, RecordingPublisher, message
 from support.store.simulation.node import Node
 from support.store.simulation.world import scenario
@@ -240,6 +242,29 @@ async def test_a_volume_restored_from_a_snapshot_is_not_elected(world):
     other.start()
     await world.until(lambda: world.primary)
     await world.check_messages()
+
+
+@scenario
+async def test_a_primary_whose_start_outlasts_the_lease_leads_only_after_a_renewal(world, monkeypatch):
+    discard_incoming, elected, leads_at_start = Volume.discard_incoming, Pod.elected, []
+
+    async def stall(volume):
+        await asyncio.sleep(2 * alone.process.pod._cluster.lease.seconds)  # a slow disk
+        await discard_incoming(volume)
+
+    async def observe(pod):
+        primary = await elected(pod)
+        leads_at_start.append(primary.in_sync.leads() or primary.in_sync.can_commit)
+        return primary
+
+    alone, _ = await publish_without_mirrors(world)
+    alone.kill()
+    monkeypatch.setattr(Volume, "discard_incoming", stall)
+    monkeypatch.setattr(Pod, "elected", observe)
+    alone.start()
+    await world.until(lambda: world.primary)
+    assert leads_at_start == [False]
+    assert await world.publish("plain")
 
 
 @scenario
