@@ -34,8 +34,6 @@ from support.common.eventually import eventually
 from support.store.pods import StorePods
 from support.store.server import StoreServer, run_store
 
-pytestmark = pytest.mark.slow
-
 QUEUES = {"jobs": {"deadLetter": {"address": "failed"}}, "failed": {}}
 CARD = Selector(error="card")
 
@@ -145,6 +143,7 @@ def test_selector_with_an_empty_generator_is_refused(field):
         Selector(**{field: iter([])}, reason="rejected")
 
 
+@pytest.mark.quick
 async def test_selector_keeps_the_values_that_it_was_given(store):
     names, headers = ["m3"], {"half": "1"}
     selectors = [
@@ -232,6 +231,7 @@ async def test_trace_command_prints_no_body_unless_asked(server, store):
     assert json.loads(detailed.out[0])["body"] == "0"
 
 
+@pytest.mark.quick
 async def test_console_selects_and_counts_before_it_deletes(server, store, monkeypatch):
     monkeypatch.setattr(messages, "PAGE_SIZE", 2)
     monkeypatch.setattr(selected_messages, "MAX_EVENTS", 1)
