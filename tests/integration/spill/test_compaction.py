@@ -63,6 +63,14 @@ async def test_compaction_plan_contains_only_closed_segments(filled, compactor):
     assert (plan.inputs[0].first, plan.inputs[0].last) == (first, last)
 
 
+@pytest.mark.quick
+async def test_stream_that_was_delivered_after_its_listing_has_no_waiting_entries(filled, compactor):
+    first = compactor.streams("peer")[0]
+    assert list(compactor.waiting_entries("peer", first, 10))
+    await drain(filled)
+    assert list(compactor.waiting_entries("peer", first, 10)) == []
+
+
 async def test_compactor_reads_a_range_of_a_stream(filled, compactor):
     stream = compactor.plan("peer").inputs[0].stream
     first, last = compactor.read(stream, None, 10)

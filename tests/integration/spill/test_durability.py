@@ -104,6 +104,16 @@ async def test_append_is_not_durable_if_redis_refuses_the_marker_of_its_sync(rep
         await until_durable(spool.append(Kind.BACKLOG, [b"a"]))
 
 
+async def test_table_is_not_synced_if_redis_refuses_the_marker_of_its_sync(replies):
+    async with run_valkey("--appendfsync", "everysec") as valkey, connect(valkey.url) as spill:
+        table = spill.redis_table("samples")
+        await table.load()
+        await table.change([Row(b"key", 1, b"value")], ())
+        replies.marker = ResponseError("MISCONF Errors writing to the AOF file")
+        with pytest.raises(SpillUnavailableError, match="cannot confirm"):
+            await table.sync_point()()
+
+
 async def test_durability_wait_fails_if_redis_restarts_before_the_sync(replies, spool, valkey):
     replies.sync = TIMED_OUT
     durable = await spool.append(Kind.BACKLOG, [b"a"])

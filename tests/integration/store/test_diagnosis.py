@@ -12,8 +12,6 @@ from forebay.common.errors import NotFoundError
 from support.common.eventually import eventually
 from support.store.server import run_store
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def server(tmp_path):
@@ -26,6 +24,14 @@ async def take(consumer, count):
     while len(deliveries) < count:
         deliveries += await consumer.read()
     return deliveries
+
+
+@pytest.mark.quick
+async def test_consumer_keeps_the_name_that_it_was_given(server):
+    async with server.client() as store, store.consume("jobs", consumer="billing") as consumer:
+        await store.publish("jobs", b"job")
+        await consumer.read()
+        assert [progress_row(each)[0] for each in (await store.queue("jobs")).consumers] == ["billing"]
 
 
 async def test_consumer_and_connection_show_what_they_have_done(server):

@@ -78,6 +78,19 @@ async def test_unacknowledged_message_is_found_although_the_statistics_show_it_l
 
 
 @pytest.mark.parametrize(
+    ("arguments", "statistic"),
+    [
+        ({"x-dead-letter-strategy": "at-least-once"}, "messages_dlx"),
+        ({"x-delayed-retry-type": "all"}, "messages_delayed"),
+    ],
+)
+async def test_message_that_a_quorum_queue_holds_back_is_found_without_any_client(tmp_path, arguments, statistic):
+    quorum = EMPTY | {"type": "quorum", "arguments": arguments}
+    rabbit = FakeRabbitMq(lambda now: [quorum | {statistic: int(now > 10)}])
+    assert (await rabbit.reconciled(tmp_path)).left == 1
+
+
+@pytest.mark.parametrize(
     ("queue", "consumers", "connections", "is_empty"),
     [
         (EMPTY, 0, CLIENT, True),

@@ -2,6 +2,7 @@
 
 import pytest
 
+from forebay.msgstore.queue_index.marks import REMOVED
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.store.failures import MAX_ERROR_BYTES
 from forebay.store.amqp_codec.properties import Properties, for_delivery
@@ -129,6 +130,15 @@ async def test_start_deletes_the_errors_of_messages_that_are_gone(fleet):
     await fleet.interrupt("crash")
     await fleet.send("b1")
     assert (await errors(fleet), stored(fleet)) == ([("", "")], [])
+
+
+async def test_start_deletes_the_text_of_an_error_that_no_message_has(fleet):
+    await fail(fleet, await begin(fleet, "a1"), "no card")
+    [link] = [name for name in stored(fleet) if name.startswith(MESSAGE_MARK)]
+    core = fleet.jobs.live.core
+    core.backing.mark(link, REMOVED)
+    message_errors.MessageErrors(core.backing, durable=True).restore()
+    assert stored(fleet) == []
 
 
 async def test_oldest_errors_are_forgotten_at_the_memory_limit(fleet, monkeypatch):

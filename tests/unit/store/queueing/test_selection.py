@@ -333,10 +333,12 @@ async def test_trace_that_is_not_read_drops_and_counts_events(queues, monkeypatc
 async def test_trace_ends_and_sees_nothing_more_when_its_queue_is_renamed(queues):
     await queues.open(jobs(**PLAIN))
     process = queues.jobs
-    trace = tracing.Trace(Matcher(pb.Selector()), lambda: None, bodies=True)
+    wake = Mock()
+    trace = tracing.Trace(Matcher(pb.Selector()), wake, bodies=True)
     with process.tracing(trace):
         await queues.apply(replace(process.spec, name="secret"))
         await send(queues, "a1")
+    wake.assert_called()
     assert (trace.failure.reason, trace.has_news) == (not_found("jobs").reason, False)
 
 

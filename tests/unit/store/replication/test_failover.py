@@ -51,6 +51,15 @@ async def test_a_handover_takes_less_than_a_second_and_keeps_the_other_mirror_in
 
 
 @scenario
+async def test_primary_that_hands_over_records_how_far_its_data_reaches(world):
+    assert await world.publish("both", 20)
+    pod = world.primary.pod
+    in_sync = pod.primary.in_sync
+    await failover_seconds(world, Node.stop)
+    assert pod.volume.state.position == in_sync.position.message()
+
+
+@scenario
 async def test_deliveries_are_uncertain_after_a_failover_but_not_after_a_handover(world):
     assert await world.publish("plain", 5)
     for end, uncertain in ((Node.stop, False), (Node.kill, True)):

@@ -53,6 +53,10 @@ def test_first_term_after_an_upgrade_continues_from_the_position_of_the_replica(
     assert own.id != begin_term(state((3, 90)), 4)[-1].id
 
 
+def test_first_term_of_a_new_store_has_no_predecessor():
+    assert [term.epoch for term in begin_term(pb.ReplicaState(), 1)] == [1]
+
+
 RESTORED = status("a", (4, 20), [(3, "x", 100), (4, "y", 0)])
 
 
