@@ -702,6 +702,9 @@ class LiveQueue:
         try:
             while total(taken) < count and size_bytes > 0 and self.dispatcher.deliverable and not core.spec.pause:
                 self.dispatcher.expire()
+                if not self.dispatcher.leads:  # Expired messages may still be in the queue.
+                    await self.dispatcher.wait_to_lead()
+                    continue
                 if core.backing.cold:
                     await core.backing.warm()
                     continue
@@ -827,7 +830,9 @@ class LiveQueue:
 
     @property
     def _in_use(self) -> bool:
-        return bool(len(self.dispatcher.consumers) or self.claim.owner)
+        """Whether the queue has a consumer or a claim, or may have one on a primary that has replaced this pod."""
+        dispatcher = self.dispatcher
+        return bool(len(dispatcher.consumers) or self.claim.owner) or not dispatcher.may_deliver(self.core.wake)
 
     def _unused_for(self) -> float:
         """Return the seconds by which the queue's idle time exceeds `expires_ms`; negative if it does not."""

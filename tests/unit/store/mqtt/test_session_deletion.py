@@ -75,3 +75,27 @@ async def test_session_without_a_timer_gets_one_when_its_expiry_is_near(core, fl
     sessions._review_timer.cancel()
     sessions._review_timers()
     await core.until(lambda: remaining(core) == fleet - {"oven-old"})
+
+
+async def test_session_expires_only_once_the_primary_is_certain_that_it_has_no_successor(core, fleet):
+    sessions = core.mqtt.sessions
+    (session,) = (each for key, each in sessions.by_key.items() if key.client_id == "oven-old")
+    may_deliver = sessions.dispatcher.may_deliver = Mock(return_value=False)
+    session.ends_ms = core.mqtt.context.now_ms
+    sessions._expire_in(session, 0)
+    await core.until(lambda: may_deliver.called or remaining(core) != fleet)
+    assert remaining(core) == fleet
+
+    may_deliver.return_value = True
+    [resume] = may_deliver.call_args.args
+    resume()
+    await core.until(lambda: remaining(core) == fleet - {"oven-old"})
+
+
+async def test_suspended_sessions_get_no_timer_when_the_primary_is_certain_again(core, fleet):
+    sessions = core.mqtt.sessions
+    (session,) = (each for key, each in sessions.by_key.items() if key.client_id == "oven-old")
+    session.ends_ms = core.mqtt.context.now_ms
+    sessions._review_timer.cancel()
+    sessions._resume_expiry()
+    assert not session.timer

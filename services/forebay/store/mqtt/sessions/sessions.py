@@ -121,11 +121,14 @@ class Sessions:
         return self._context.now_ms + int(1000 * self._context.grace_seconds)
 
     def _review_timers(self) -> None:
+        self._start_timers()
+        self._review_timer = asyncio.get_running_loop().call_later(TIMER_SECONDS / 2, self._review_timers)
+
+    def _start_timers(self) -> None:
         now_ms = self._context.now_ms
         for session in self.by_key.values():
             if session.ends_ms and not session.timer:
                 self._expire_in(session, (session.ends_ms - now_ms) / 1000)
-        self._review_timer = asyncio.get_running_loop().call_later(TIMER_SECONDS / 2, self._review_timers)
 
     def suspend(self, error: MqttError) -> None:
         """Disconnect all MQTT clients with `error`, and stop the sessions' timers and the message dispatcher."""
@@ -282,4 +285,15 @@ class Sessions:
 
     def _expire_in(self, session: ClientSession, seconds: float) -> None:
         is_near = seconds <= TIMER_SECONDS
-        session.timer = asyncio.get_running_loop().call_later(seconds, self.end, session) if is_near else None
+        session.timer = asyncio.get_running_loop().call_later(seconds, self._expire, session) if is_near else None
+
+    def _expire(self, session: ClientSession) -> None:
+        session.timer = None
+        # The client may have resumed its session on a primary that has replaced this pod.
+        if self.dispatcher.may_deliver(self._resume_expiry):
+            self.end(session)
+
+    def _resume_expiry(self) -> None:
+        is_suspended = self._review_timer is None or self._review_timer.cancelled()
+        if not is_suspended:
+            self._start_timers()
