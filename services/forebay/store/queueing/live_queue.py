@@ -692,6 +692,7 @@ class LiveQueue:
         """Remove and return messages from the head. The removal is durable after the next commit.
 
         Raises `FailedPreconditionError` if the first message exceeds the client's receive limit, in bytes.
+        Raises `UnavailableError` if this pod must keep expired messages, because it may have been replaced.
         """
         size_bytes = self.response_bytes(min(receive_limit, MAX_GET_BYTES)) - count * ENVELOPE_BYTES
         self.use()
@@ -700,11 +701,8 @@ class LiveQueue:
         reservations.unowned.release()
         core, taken = self.core, list[Run]()
         try:
-            while total(taken) < count and size_bytes > 0 and self.dispatcher.deliverable and not core.spec.pause:
+            while total(taken) < count and size_bytes > 0 and self._can_give_message:
                 self.dispatcher.expire()
-                if not self.dispatcher.leads:  # Expired messages may still be in the queue.
-                    await self.dispatcher.wait_to_lead()
-                    continue
                 if core.backing.cold:
                     await core.backing.warm()
                     continue
@@ -725,6 +723,8 @@ class LiveQueue:
             raise
         if self._ended or self._failure:
             raise self._failure or UnavailableError(f"queue {core.spec.name} stopped: try again")
+        if not taken and self._keeps_expired:
+            raise UnavailableError("this pod may no longer be the primary: try again")
         core.counters.delivered += total(taken)
         core.counters.acked += total(taken)
         core.counters.auto_acked += total(taken)
@@ -733,6 +733,14 @@ class LiveQueue:
             core.trace(Action(pb.TRACE_KIND_ACKED), taken)
         core.ack(spans_of(taken))
         return taken
+
+    @property
+    def _can_give_message(self) -> bool:
+        return bool(self.dispatcher.deliverable) and not (self.core.spec.pause or self._keeps_expired)
+
+    @property
+    def _keeps_expired(self) -> bool:
+        return 0 < self.core.backing.next_expiry() <= self.core.now_ms and not self.dispatcher.leads
 
     async def purge(self) -> int:
         """Purge the queue, and return the number of messages removed.

@@ -5,6 +5,7 @@ import json
 
 import pytest
 
+from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 from support.store.simulation.network import API
@@ -35,10 +36,15 @@ def test_get_returns_no_message_that_has_expired_meanwhile():
     async def run(world):
         primary = await alone(world, ttl="30s")
         await cut_off(world, primary)
-        getting = asyncio.ensure_future(world.on(primary, primary.hub.queue("source").get(10)))
-        await asyncio.sleep(1)
+        source = primary.hub.queue("source")
+
+        async def get():
+            with pytest.raises(UnavailableError, match="may no longer be the primary"):
+                await source.get(10)
+
+        await asyncio.wait_for(world.on(primary, get()), 1)
         await reconnect(world, 10)
-        assert not (await getting).deliveries
+        assert not (await world.on(primary, source.get(10))).deliveries
         assert len(await world.contents("plain")) == 3
 
     simulate(run, mirrors=1)

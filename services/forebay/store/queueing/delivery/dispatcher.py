@@ -628,12 +628,6 @@ class DeliveryDispatcher:
         """Return whether this pod is certainly still the primary. If not, call `resume` once that is certain again."""
         return not self._followers or self._followers.leads(resume)
 
-    async def wait_to_lead(self) -> None:
-        """Wait until this pod has been certain that it is still the primary. Check `leads` again afterward."""
-        leading = asyncio.Event()
-        if not self.may_deliver(leading.set):
-            await leading.wait()
-
     def pass_through(self, arrivals: Arrivals, size_bytes: int) -> bool:
         """Try to send new transient messages straight to a consumer, without enqueuing them.
 
@@ -669,8 +663,9 @@ class DeliveryDispatcher:
         await self._end_pause()
         has_unowned = bool(self.reservations.unowned.held)  # The waiting workers will not take those.
         while not (holder.batch or holder.left) and self._has_spare(ignores_demand=has_unowned):
-            if not self.leads:
-                await self.wait_to_lead()
+            leading = asyncio.Event()
+            if self._followers and not self._followers.leads(leading.set):
+                await leading.wait()
             elif not self._deliver(holder, 1):
                 await core.backing.warm()
                 await self._end_pause()
