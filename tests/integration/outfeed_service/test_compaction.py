@@ -167,6 +167,23 @@ async def test_articles_dropped_by_compaction_count_as_expired_and_are_released(
     await service.emptied()
 
 
+async def test_size_limit_does_not_count_articles_that_a_compaction_has_just_dropped(service, redis, compactor):
+    limit = 1_000_000
+    service.children["away"]["backlog"] = SMALL | {"maxArticleBytes": limit}
+    await service.applied()
+    articles = await spill(service, redis, list(synthetic(2000, 500)))
+    room = limit - sum(len(article.content) for article in articles)
+    compact(compactor, owner(service), article_selector(token_filter(articles[:50])), BYTES)
+    await service.offer(list(synthetic(1, room + 10_000, start=2000)))
+
+    async def released():
+        counters = await service.counters("away")
+        return counters if counters.expired else None
+
+    counters = await eventually(released)
+    assert (counters.expired, counters.dropped) == (50, 0)
+
+
 async def has_no_dropped_streams(redis) -> bool:
     return not await redis.command("KEYS", "*:L:*")
 

@@ -328,6 +328,9 @@ class MemorySpool:
 
         return await self._run("trim", trim)
 
+    async def refresh(self) -> None:
+        """This fake has no cached metadata."""
+
     async def dropped(self, count: int = 1000) -> Dropped | None:
         def dropped() -> Dropped | None:
             dropped_streams = self.streams.dropped_streams[self._reported : self._reported + 1]

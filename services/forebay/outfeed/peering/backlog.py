@@ -304,6 +304,12 @@ class DroppedEntryReleaser:
             await self._spool.forget_dropped()
         return False
 
+    async def release_all(self) -> None:
+        """Do as `release` for all articles that compactions have dropped until now. Raises `SpillError`."""
+        await self._spool.refresh()
+        while await self.release():
+            pass
+
     def _release_entries(self, dropped: Dropped) -> None:
         tokens = [token for data in dropped.entries if (token := read_token(data))]
         self._owner.dropped(dropped, [token for token in tokens if self._lacks(token.seq)])

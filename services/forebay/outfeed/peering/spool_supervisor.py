@@ -210,7 +210,7 @@ class SpoolSupervisor:
             changed = history != self._history
             self._backlog.reset_resend(restarted=changed)
             self.audited = self.audited and not changed and not self._backlog.unsynced.in_doubt
-            await self._release_dropped()
+            await self._backlog.discards.release_all()
             if (self.audited and not self._backlog.needs_audit) or await self._audit(spool):
                 break
             # Tokens only point into a feed log. If the other directory returns, its own audit restores them.
@@ -221,10 +221,6 @@ class SpoolSupervisor:
         self.audited = True
         self._backlog.error = None
         self._backlog.wake()
-
-    async def _release_dropped(self) -> None:
-        while await self._backlog.discards.release():
-            pass
 
     async def _audit(self, spool: Spool) -> bool:
         """Check that Redis has the articles that the peer needs, and restore missing ones from the feed log.
@@ -240,7 +236,7 @@ class SpoolSupervisor:
         if inventory.obsolete_dead_letters:
             await spool.discard_dead_letters(inventory.obsolete_dead_letters)
         # Entries that a compaction dropped during the scan would otherwise look lost.
-        await self._release_dropped()
+        await self._backlog.discards.release_all()
         doubtful = self._backlog.unsynced.forget()
         owner.mark_handed_off([seq for seq in doubtful if seq in inventory.found or not owner.needs(seq)])
         owner.skip_spilled(inventory.ahead)

@@ -64,6 +64,7 @@ class BacklogTrimmer:
         left to the next call. Call this from the task that runs `Backlog.drain`. Raises `SpillError`.
         """
         feed, cutoff = self._feed, self.cutoff
+        await self._discount_compacted()
         await self.dead_letters.trim(cutoff)
         if not self._is_due:
             return
@@ -76,9 +77,15 @@ class BacklogTrimmer:
                 dropped.kind, [token for token in tokens if feed.backlog.lacks(token.seq)], self._reason
             )
             count = min(count * 4, MAX_BATCH)
+            await self._discount_compacted()
         # A cutoff that was set meanwhile may not have been applied to Redis.
         if self._trim_local() and self.cutoff == cutoff:
             self.cutoff = 0
+
+    async def _discount_compacted(self) -> None:
+        """Release the articles that a compaction has dropped. They would otherwise push others over the size limit."""
+        if self._feed.excess_bytes > 0:
+            await self._feed.backlog.discards.release_all()
 
     def trim_without_redis(self) -> None:
         """Drop the peer's oldest articles to meet its size limit or free disk space, without using Redis.

@@ -164,6 +164,13 @@ class SpoolContext:
         """
         return self.lease_holder.generation > self.metadata.generation
 
+    async def refresh(self) -> bool:
+        """Reload the metadata if a compaction has changed the queue, and return whether it has."""
+        (generation,) = await self.run(("HGET", self.keys.meta, "generation"))
+        if is_changed := int(generation or 0) != self.metadata.generation:
+            await self.reload()
+        return is_changed
+
     async def reload(self) -> None:
         """Read the queue's metadata from Redis again, because the cached copy may be out of date.
 

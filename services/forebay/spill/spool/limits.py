@@ -88,10 +88,8 @@ class LimitEnforcer:
                     break
             else:
                 # A compaction that has not been noticed yet makes the streams that it replaced look empty.
-                (generation,) = await context.run(("HGET", context.keys.meta, "generation"))
-                if int(generation or 0) == context.metadata.generation:
+                if not await context.refresh():
                     return None
-                await context.reload()
                 continue
             if dropped := await self._drop("limit-bytes", head, chosen):
                 context.metrics.dropped_bytes += len(dropped.entries)
