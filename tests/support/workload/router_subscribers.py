@@ -29,6 +29,7 @@ import uvloop
 from forebay.client.router import Dropped, DroppedError, OutcomeUnknown, OutcomeUnknownError, Process
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
+from forebay.runtime import DrainSettings
 from support.common import processes
 from support.common.network_namespace import isolate_network
 from support.router.server import RouterProcess
@@ -39,6 +40,12 @@ PREFETCH = 2000
 RECOVERY_SECONDS = 45.0
 """The manual allows about ten seconds. The rest is for a busy machine."""
 PROBE = "probe"
+
+
+class DefaultRouter(RouterProcess):
+    """Gives subscribers the real time to acknowledge during a stop, instead of the shorter one of other tests."""
+
+    drain_seconds = DrainSettings.calls
 
 
 class Round(NamedTuple):
@@ -137,7 +144,7 @@ class Run:
 
     async def start(self, stack):
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="workload-")))
-        routers = [RouterProcess(directory / name, name, domain="east") for name in ("east-0", "east-1")]
+        routers = [DefaultRouter(directory / name, name, domain="east") for name in ("east-0", "east-1")]
         for router, peer in zip(routers, reversed(routers), strict=True):
             router.directory.mkdir()
             router.spec["peers"] = [peer.address]
