@@ -1,6 +1,5 @@
 .DEFAULT_GOAL := help
 SHELL := /bin/bash
-# That of .python-version, if it is installed: the Spark jobs need a pandas that has no wheels for later versions.
 PYTHON ?= $(or $(shell command -v python$$(cat .python-version)),python3)
 VENV  := .venv
 BIN   := $(VENV)/bin
@@ -36,8 +35,8 @@ SPARK_BUILD = --target spark $(if $(SPARK_BASE),--build-arg SPARK_BASE=$(SPARK_B
 	$(if $(MICROMAMBA),--build-arg MICROMAMBA=$(MICROMAMBA)) -f Containerfile .
 
 $(VENV)/.created:
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 14))' \
-		|| { echo "Forebay needs Python 3.14 or later: name one, as in make PYTHON=/usr/local/bin/python3" >&2; exit 1; }
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 15))' \
+		|| { echo "Forebay needs Python 3.15 or later: name one, as in make PYTHON=/usr/local/bin/python3" >&2; exit 1; }
 	@echo "Creating $(VENV)"
 	@$(PYTHON) -m venv $(VENV)
 	@$(BIN)/python -m pip --quiet --disable-pip-version-check install 'uv==0.14.1'

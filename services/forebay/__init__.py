@@ -1,3 +1,3 @@
 """A message distribution system for Kubernetes with five gRPC services, configured by CRDs."""
 
-__version__ = "0.12.0"
+__version__ = "0.13.0"

@@ -10,7 +10,7 @@ from types import TracebackType
 
 import forebay
 
-VERSION = "0.12.0"
+VERSION = "0.13.0"
 PROBLEM = (
     f"Warning: installing or removing forebay-client has changed files of forebay {VERSION}, so this command may fail. "
     "To repair them, run `pip uninstall forebay-client`, and install forebay again with `--force-reinstall`."

@@ -20,13 +20,17 @@ _entries = {}
 def install():
     os.putenv = _replace
     os.unsetenv = _replace
+    os._clearenv = lambda: _publish([])
 
 
 def _replace(name, value=None):
     prefix = os.fsencode(name) + b"="
     current = takewhile(bool, map(_environ.__getitem__, count()))
     entries = [entry for entry in current if not entry.startswith(prefix)]
-    entries += [] if value is None else [prefix + os.fsencode(value)]
+    _publish(entries if value is None else [*entries, prefix + os.fsencode(value)])
+
+
+def _publish(entries):
     array = (ctypes.c_char_p * (len(entries) + 1))(*(_entries.setdefault(entry, entry) for entry in entries))
     _arrays.append(array)
     _pointer.value = ctypes.addressof(array)

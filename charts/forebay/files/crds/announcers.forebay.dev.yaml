@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:00ac6cbf4dcc70d0733693603ef205eca6117fb6f70d865085648e4f8a3d7398
+    forebay.dev/checksum: sha256:8f60748e8258106fd041324b6285436c6b22fb2f9b5af35ec580eeb4eb7343ea
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -69,7 +69,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A BitTorrent tracker that answers announces and forwards them to upstream trackers. This schema is from
-          Forebay 0.12.0.
+          Forebay 0.13.0.
         type: object
         required:
         - spec

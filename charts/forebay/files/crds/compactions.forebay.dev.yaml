@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c88d537da98974516527b1c49dbdba00b1effa01981c74063d5036de9212a4ba
+    forebay.dev/checksum: sha256:32ff028953cd429321df998afac959cd0902791f7de03e19d854631278cd052b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -72,7 +72,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A Spark job that compacts a Spill's backlogs, processes an Outfeed's data, or archives a Store's queues.
-          This schema is from Forebay 0.12.0.
+          This schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

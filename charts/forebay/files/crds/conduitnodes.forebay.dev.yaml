@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a8b010ddb424c3a3df585c1ed8d72c565d924223c0e12e35d90e4b8da0dbabc7
+    forebay.dev/checksum: sha256:483fe3f5bc0a0103d80f8e7200e80f825f3d74ca5b6b94da2dc880bfe3d8a4e8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -59,7 +59,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Publish/subscribe nodes that exchange samples with peers over lossy networks. This schema is from Forebay
-          0.12.0.
+          0.13.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:9dbb0bd1c5e23a1c52c5134459caaa9e5c3dc133b0f352359ea3ca216967c749
+    forebay.dev/checksum: sha256:c86358e7f782398c292f8b2c7349286b222e34c0cc8a56375f5f6f68244970be
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.announcerRef.name
     schema:
       openAPIV3Schema:
-        description: An upstream tracker that an Announcer forwards announces to. This schema is from Forebay 0.12.0.
+        description: An upstream tracker that an Announcer forwards announces to. This schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

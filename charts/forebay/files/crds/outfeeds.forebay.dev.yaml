@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:161df61a6162dfea31c9d2465d5c8a4cbd5fad2000e4814069d2207d2bdeec66
+    forebay.dev/checksum: sha256:4e8ecaf9b422d221057873f47023b219e37b65e93072220675f78d8fbf5636c4
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -54,7 +54,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A service that accepts each Usenet article once and feeds it to NNTP peers. This schema is from Forebay
-          0.12.0.
+          0.13.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:70dad24ecde67a0375a643c16e4c461d49ea7bd1a7ea27c9670240653a5c9a68
+    forebay.dev/checksum: sha256:79c051909ae6176c3f1f3452f3208492fa3665131fdfd0e58167e60487a7329b
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -53,7 +53,7 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Degraded")].status
     schema:
       openAPIV3Schema:
-        description: An NNTP peer that an Outfeed sends articles to. This schema is from Forebay 0.12.0.
+        description: An NNTP peer that an Outfeed sends articles to. This schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

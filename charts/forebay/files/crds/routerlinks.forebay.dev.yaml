@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8dcdce9ed4b420480d09fc5af48959cb033f0aec086e458c3809b630995807c6
+    forebay.dev/checksum: sha256:117bfc9169348519945caf3974cf23db7e79bed0910a6db56092230ec28214ef
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.routerRef.name
     schema:
       openAPIV3Schema:
-        description: An outgoing link from a Router to the routers of another domain. This schema is from Forebay 0.12.0.
+        description: An outgoing link from a Router to the routers of another domain. This schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:82acf03b560f536a2f5bcfa0315afaeaa239855b667fcf3eff856c7e2f71435b
+    forebay.dev/checksum: sha256:652c69f1d7eb9369ab6ca8808740512cae4577be9939e0b167d2e1d8f0afad07
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -64,7 +64,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A group of routers (a domain) that deliver messages between named endpoints, which are called threads.
-          This schema is from Forebay 0.12.0.
+          This schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:94eee3d303923e9d17285a92efaf277824422db5469dda1f1f3d75727c4a3c14
+    forebay.dev/checksum: sha256:54e82c59cf98f7e6bad6e0e48e2eba7124dd0cd38c1a7d1b0ad2c53612d977f7
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -56,7 +56,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A schedule on which a Store or an Outfeed is backed up to object storage. This schema is from Forebay
-          0.12.0.
+          0.13.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:3e825c8805b4544c2bc3eef8bd3b973912039144e336043fa2e208d2783775bf
+    forebay.dev/checksum: sha256:ab5dce75d7824084fed1245c331fbd245e01d2109c7e6a2b772bbdcffc537710
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -64,7 +64,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A service that moves messages from one service to another, at least once and in order. This schema is
-          from Forebay 0.12.0.
+          from Forebay 0.13.0.
         type: object
         required:
         - spec

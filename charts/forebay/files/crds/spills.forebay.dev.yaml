@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f85cb34dbfae06f8168c91979a4597ea30500b31acaad075a85a51bbc7aafe22
+    forebay.dev/checksum: sha256:50aea8c29cf50b048cebf7c3ee3a46b064e5fc1693f5716fefd6dd783b6ccf46
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -54,7 +54,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A Redis or Valkey server. Services move the backlogs that do not fit in their memory to its streams.
-          This schema is from Forebay 0.12.0.
+          This schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

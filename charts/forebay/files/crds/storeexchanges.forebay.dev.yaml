@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:3af7df3f5edc94d0a0ebffcc28a65b8bfd9dbc21a78bdd7ddeab52991820840b
+    forebay.dev/checksum: sha256:182c476ef59d0efeb368347e0f2dbd1c6a53aa2ff21c80857c84a4f574345b7d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: An exchange of a Store, which routes published messages to queues. This schema is from Forebay 0.12.0.
+        description: An exchange of a Store, which routes published messages to queues. This schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:d26e218933dae8dd28967d45a9bea6871128f5549e568aec1e51a6acf33925e6
+    forebay.dev/checksum: sha256:c83bc99f60ed438411355c384c66b5a42d1abe1029e50f8d243edbbe217f5460
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -43,7 +43,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Queues, exchanges and bindings that a Store declares once. Clients can then change or delete them. This
-          schema is from Forebay 0.12.0.
+          schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

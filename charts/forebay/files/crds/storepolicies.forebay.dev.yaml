@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:5f47f017d7e8185308178dd16e1a16f6a5e54bda0b7ae2eb7bd0967622508bba
+    forebay.dev/checksum: sha256:07b6eb1a45fa4b5ba46e62c2a61ac9d28803263b87eb5e5c4e3037eec2fa30d0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -52,7 +52,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: Settings for the present and future queues and exchanges of a Store whose names match a pattern. This
-          schema is from Forebay 0.12.0.
+          schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

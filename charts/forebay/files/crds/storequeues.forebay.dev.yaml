@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e9c007b303215946f01f87332af1533561dae055f6649f9460fd1d0a956a1345
+    forebay.dev/checksum: sha256:2faf2e187d085a07da0deda9eb97c3434f1d50d72771b9c8f05a4f38ec3d2168
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -59,7 +59,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A queue of a Store, with the routing keys that it receives, its limits and its handling of failed messages.
-          This schema is from Forebay 0.12.0.
+          This schema is from Forebay 0.13.0.
         type: object
         required:
         - spec

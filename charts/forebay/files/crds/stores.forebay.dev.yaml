@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:935cbac0885b6900c327c83485ec78ec266748855b012122ebaf243a97397b45
+    forebay.dev/checksum: sha256:a3075ca97003381db954b6b79c95fb224443a98443522109d1009c5f14b0a70e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -68,7 +68,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A message broker whose queues keep messages until they are acknowledged. This schema is from Forebay
-          0.12.0.
+          0.13.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:4b336e4293e487990d2051bb2546e5c2e8a6a9ce5e116adefb3fe2b04ff8afa7
+    forebay.dev/checksum: sha256:221109d77074a0563584dcf4ed685a9a7491b5237bc59a70e073eed4c3d428fe
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -43,7 +43,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: An account for the gRPC, AMQP and MQTT clients of a Store, with its permissions. This schema is from
-          Forebay 0.12.0.
+          Forebay 0.13.0.
         type: object
         required:
         - spec
