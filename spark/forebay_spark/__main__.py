@@ -57,7 +57,7 @@ JOBS = {
 class Job(Protocol):
     """The interface of a module in `forebay_spark.jobs`."""
 
-    def run(self, options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+    def run(self, options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
         """Run the job. Raises `ForebayError` or `OSError`."""
 
 

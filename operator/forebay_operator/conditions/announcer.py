@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 SUMMARY_FIELDS = ("peers", "torrents", "forwarders", "queued", "fill")
 
 
-def announcer_summary(announcer: Body, views: Sequence["PodView"]) -> Body:
+def announcer_summary(announcer: Body, views: Sequence[PodView]) -> Body:
     """Return an Announcer's status fields about its peers, torrents, forwarders and job queue.
 
     If its pod reports no such data, return the values from the existing status.

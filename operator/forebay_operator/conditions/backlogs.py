@@ -27,17 +27,17 @@ class BacklogKind:
 
     reader: str
     """The kind of resource that reads these backlogs, such as Compaction or Shovel."""
-    held: Callable[["PodView"], Mapping[str, bool]]
+    held: Callable[[PodView], Mapping[str, bool]]
     """A function that lists the running queues, or the subscriptions, in a pod's status.
 
     It maps each name to whether the pod is keeping the messages for a reader, such as an archive job.
     """
-    lacks: Callable[["PodView", str], bool]
+    lacks: Callable[[PodView, str], bool]
     """A function that returns whether a pod's status proves that a queue or subscription does not exist.
 
     It is called only for names that are missing from the result of the `held` function.
     """
-    abandoned: Callable[[Body, "PodView", str, str], Degradation | None]
+    abandoned: Callable[[Body, PodView, str, str], Degradation | None]
     """A function that builds the warning about a queue or subscription whose reader is gone.
 
     Its arguments are the service, the pod's status, the name of the queue or subscription, and the name of the reader.
@@ -50,12 +50,12 @@ def subscription_source(pod: str, subscription: str) -> str:
     return f"{pod}/{subscription}"
 
 
-def _claims(view: "PodView") -> dict[str, bool]:
+def _claims(view: PodView) -> dict[str, bool]:
     running = (queue for queue in view.queues if queue.state == store_pb2.QUEUE_STATE_RUNNING)
     return {queue.name: queue.claimed_by.startswith(CLAIM_PREFIX) for queue in running}
 
 
-def _lacks_queue(view: "PodView", source: str) -> bool:
+def _lacks_queue(view: PodView, source: str) -> bool:
     """Return whether a Store pod's status proves that the queue named `source` does not exist.
 
     The status of a mirror (a standby replica) lists no queues at all, so it proves nothing. A queue that is listed but
@@ -64,7 +64,7 @@ def _lacks_queue(view: "PodView", source: str) -> bool:
     return bool(view.queues) and source not in view.queue_summary.by_name
 
 
-def _abandoned_claim(store: Body, view: "PodView", source: str, reader: str) -> Degradation:
+def _abandoned_claim(store: Body, view: PodView, source: str, reader: str) -> Degradation:
     queue = view.queue_summary.by_name[source]
     release = shlex.join(["kubectl", "forebay", "store", "release", name_of(store), source])
     message = (
@@ -76,15 +76,15 @@ def _abandoned_claim(store: Body, view: "PodView", source: str, reader: str) -> 
     return Degradation("ClaimAbandoned", message, "StoreQueue", queue.resource or queue.name)
 
 
-def _subscriptions(view: "PodView") -> dict[str, bool]:
+def _subscriptions(view: PodView) -> dict[str, bool]:
     return {subscription_source(view.name, entry.name): True for entry in view.subscriptions or ()}
 
 
-def _lacks_subscription(view: "PodView", source: str) -> bool:
+def _lacks_subscription(view: PodView, source: str) -> bool:
     return view.subscriptions is not None and source.startswith(subscription_source(view.name, ""))
 
 
-def _abandoned_subscription(node: Body, view: "PodView", source: str, reader: str) -> Degradation | None:
+def _abandoned_subscription(node: Body, view: PodView, source: str, reader: str) -> Degradation | None:
     found = next(entry for entry in view.subscriptions or () if subscription_source(view.name, entry.name) == source)
     if found.consumed:
         return None
@@ -101,7 +101,7 @@ BACKLOG_KINDS = {
 }
 
 
-def has_ended(kind: BacklogKind, views: Sequence["PodView"], held: Mapping[str, bool], source: str) -> bool:
+def has_ended(kind: BacklogKind, views: Sequence[PodView], held: Mapping[str, bool], source: str) -> bool:
     """Return whether the queue or subscription `source` is known to be no longer kept for a reader.
 
     That is the case if the reader has released it, or if it was deleted. `held` maps the name of each queue or

@@ -163,12 +163,12 @@ def backlog(peers: Sequence[outfeed_pb2.PeerStatus]) -> int:
     return rounded(sum(peer.backlog.entries for peer in peers))
 
 
-def reachable_pods(views: Sequence["PodView"]) -> list["PodView"]:
+def reachable_pods(views: Sequence[PodView]) -> list[PodView]:
     """Return the views of the pods that responded."""
     return [view for view in views if view.reachable]
 
 
-def unconfigured_message(views: Sequence["PodView"]) -> str:
+def unconfigured_message(views: Sequence[PodView]) -> str:
     """Return the message with which a service's pod explains why it has no configuration.
 
     The result is empty if no responding pod reports that problem.
@@ -179,7 +179,7 @@ def unconfigured_message(views: Sequence["PodView"]) -> str:
     return messages[0] if messages else ""
 
 
-def is_configured(views: Sequence["PodView"]) -> bool:
+def is_configured(views: Sequence[PodView]) -> bool:
     """Return whether a service is configured, judging by the pods that responded.
 
     At least one pod must have applied a configuration, and no pod may report that it lacks one.
@@ -187,7 +187,7 @@ def is_configured(views: Sequence["PodView"]) -> bool:
     return any(view.revision for view in reachable_pods(views)) and not unconfigured_message(views)
 
 
-def apply_state(resource: Body, views: Sequence["PodView"], outdated: Collection[str] = ()) -> ConditionState | None:
+def apply_state(resource: Body, views: Sequence[PodView], outdated: Collection[str] = ()) -> ConditionState | None:
     """Return a condition that says whether the pods have applied the latest generation of a resource.
 
     Return None if no pod responded. `outdated` names the pods that are about to be replaced. If only those pods reject

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 SUMMARY_FIELDS = ("peers", "resources", "undelivered")
 
 
-def conduitnode_summary(node: Body, views: Sequence["PodView"]) -> Body:
+def conduitnode_summary(node: Body, views: Sequence[PodView]) -> Body:
     """Return a ConduitNode's status fields: its numbers of peers, declared resources and undelivered samples.
 
     If no pod reports them, return the values from the existing status. A peer is counted once even if it is connected
@@ -35,7 +35,7 @@ def conduitnode_summary(node: Body, views: Sequence["PodView"]) -> Body:
     }
 
 
-def reported_nodes(views: Sequence["PodView"]) -> list[conduit_pb2.GetNodeResponse]:
+def reported_nodes(views: Sequence[PodView]) -> list[conduit_pb2.GetNodeResponse]:
     """Return the `GetNode` responses of a ConduitNode's pods. Unreachable and unconfigured pods are skipped."""
     return [view.conduit for view in reachable_pods(views) if view.conduit]
 

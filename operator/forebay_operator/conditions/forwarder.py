@@ -39,7 +39,7 @@ REMEDY = "correct spec.url, or re-enable the forwarder with `forebay announcer f
 
 
 def forwarder_status(
-    forwarder: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
+    forwarder: Body, views: Sequence[PodView], now: datetime, issue: ResourceIssue | None = None
 ) -> Body:
     """Return the complete new status of a Forwarder. `views` are the pods of its Announcer."""
     before, found = conditions_of(forwarder), find_forwarders(forwarder, views)
@@ -115,7 +115,7 @@ def last_success(forwarder: pb.Forwarder) -> str:
     return f"last success at {datetime.fromtimestamp(forwarder.last_answer_time, UTC):%Y-%m-%d %H:%M} UTC"
 
 
-def find_forwarders(forwarder: Body, views: Sequence["PodView"]) -> list[pb.Forwarder]:
+def find_forwarders(forwarder: Body, views: Sequence[PodView]) -> list[pb.Forwarder]:
     """Return the statuses that the Announcer's pods report for one Forwarder."""
     name = forwarder["metadata"]["name"]
     return [found for view in reachable_pods(views) if (found := view.forwarder_of(name))]

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-def peers_text(views: Sequence["PodView"]) -> str:
+def peers_text(views: Sequence[PodView]) -> str:
     """Return the numbers of active and of all peers of an Outfeed as text, such as `2/3`.
 
     An idle peer counts as active, because the Outfeed connects to it on demand.
@@ -23,7 +23,7 @@ def peers_text(views: Sequence["PodView"]) -> str:
     return f"{fed}/{len(peers)}"
 
 
-def outfeed_summary(_: Body, views: Sequence["PodView"]) -> Body:
+def outfeed_summary(_: Body, views: Sequence[PodView]) -> Body:
     """Return the `peers` and `backlog` fields of an Outfeed's status.
 
     They count its active peers and its articles (messages) queued in Redis.

@@ -50,7 +50,7 @@ REMEDY = "fix spec.auth or the password in its Secret; the next connection uses 
 
 
 def peerfeed_status(
-    peerfeed: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
+    peerfeed: Body, views: Sequence[PodView], now: datetime, issue: ResourceIssue | None = None
 ) -> Body:
     """Return the complete new status of a Peerfeed. `views` are the pods of its Outfeed."""
     before, peers = conditions_of(peerfeed), find_peers(peerfeed, views)
@@ -77,7 +77,7 @@ def peerfeed_status(
     return build_status(peerfeed, states, now) | summary
 
 
-def not_started(views: Sequence["PodView"]) -> ConditionState | None:
+def not_started(views: Sequence[PodView]) -> ConditionState | None:
     """Return a Peerfeed's Connected condition for the case that its Outfeed has no configuration.
 
     Such an Outfeed answers status requests but sends nothing. Return None in any other case.
@@ -137,7 +137,7 @@ def authfailed(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) ->
     return before or ConditionState(UNKNOWN, "NotTried", "no connection has been established yet")
 
 
-def find_peers(peerfeed: Body, views: Sequence["PodView"]) -> list[pb.PeerStatus]:
+def find_peers(peerfeed: Body, views: Sequence[PodView]) -> list[pb.PeerStatus]:
     """Return the statuses that the Outfeed's pods report for one Peerfeed."""
     uid = peerfeed["metadata"]["uid"]
     return [peer for view in reachable_pods(views) if (peer := view.peer_of(uid))]

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 SUMMARY_FIELDS = ("threads", "processes", "links", "alarms")
 
 
-def router_summary(router: Body, views: Sequence["PodView"]) -> Body:
+def router_summary(router: Body, views: Sequence[PodView]) -> Body:
     """Return a Router's status fields that count its threads (named endpoints), processes, links and alarms.
 
     The previous values are kept while no pod is configured. Each pod knows all threads and alarms of the connected
@@ -33,7 +33,7 @@ def router_summary(router: Body, views: Sequence["PodView"]) -> Body:
     }
 
 
-def links_text(views: Sequence["PodView"]) -> str:
+def links_text(views: Sequence[PodView]) -> str:
     """Return the numbers of connected and of all RouterLinks of a Router as text, such as `2/3`.
 
     A link counts as connected if it is up in at least one pod.
@@ -44,7 +44,7 @@ def links_text(views: Sequence["PodView"]) -> str:
     return f"{len(up & configured)}/{len(configured)}"
 
 
-def reported_routers(views: Sequence["PodView"]) -> list[router_pb2.GetRouterResponse]:
+def reported_routers(views: Sequence[PodView]) -> list[router_pb2.GetRouterResponse]:
     """Return the state of each responding, configured Router pod."""
     return [view.router for view in reachable_pods(views) if view.router]
 

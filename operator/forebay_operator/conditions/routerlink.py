@@ -30,9 +30,7 @@ UNREACHABLE = ConditionState(UNKNOWN, "ServiceUnreachable", "the Router's pods a
 NOT_TRIED = ConditionState(UNKNOWN, "NotTried", "no router has attempted the link yet")
 
 
-def routerlink_status(
-    link: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
-) -> Body:
+def routerlink_status(link: Body, views: Sequence[PodView], now: datetime, issue: ResourceIssue | None = None) -> Body:
     """Return the complete new status of a RouterLink. `views` are the pods of its Router."""
     found, is_answered = find_links(link, views), bool(reachable_pods(views))
     parent = f"Router {link['spec']['routerRef']['name']}"
@@ -100,7 +98,7 @@ def link_suspended(found: Sequence[pb.LinkStatus], is_answered: bool) -> Conditi
     return NOT_TRIED
 
 
-def find_links(link: Body, views: Sequence["PodView"]) -> list[pb.LinkStatus]:
+def find_links(link: Body, views: Sequence[PodView]) -> list[pb.LinkStatus]:
     """Return the statuses that the Router's pods report for one RouterLink.
 
     A pod reports a link once it has tried to connect it or has suspended it.

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from forebay.api.kinds import CHILD_KINDS
 from forebay.api.v1alpha1.status import MAX_VERSION_LENGTH
+from forebay.runtime import Degradation
 from forebay_operator.body import Body
 from forebay_operator.conditions.common import (
     FALSE,
@@ -35,12 +36,11 @@ from forebay_operator.conditions.restore import restore_warnings
 from forebay_operator.conditions.workload import Workload
 
 if TYPE_CHECKING:
-    from forebay.runtime import Degradation
     from forebay_operator.pods import PodView
 
 
 def service_ready(
-    service: Body, workload: Workload, views: Sequence["PodView"], issue: ResourceIssue | None = None
+    service: Body, workload: Workload, views: Sequence[PodView], issue: ResourceIssue | None = None
 ) -> ConditionState:
     """Return a service's Ready condition.
 
@@ -53,7 +53,7 @@ def service_ready(
 def readiness(
     service: Body,
     workload: Workload,
-    views: Sequence["PodView"],
+    views: Sequence[PodView],
     issue: ResourceIssue | None,
     unavailable: ResourceIssue | None,
 ) -> ConditionState:
@@ -72,7 +72,7 @@ def readiness(
     return state._replace(message=state.message + _refused_children(views))
 
 
-def _malformed(service: Body, views: Sequence["PodView"]) -> ResourceIssue | None:
+def _malformed(service: Body, views: Sequence[PodView]) -> ResourceIssue | None:
     problem = validation_errors(service)
     if not problem:
         return None
@@ -84,7 +84,7 @@ def _malformed(service: Body, views: Sequence["PodView"]) -> ResourceIssue | Non
     return ResourceIssue("Invalid", f"{problem}; {still_applied}")
 
 
-def _unresponsive(views: Sequence["PodView"]) -> ResourceIssue | None:
+def _unresponsive(views: Sequence[PodView]) -> ResourceIssue | None:
     """Return a problem report for the first pod that is unreachable or failed to apply its configuration.
 
     Return None if there is no such pod.
@@ -97,7 +97,7 @@ def _unresponsive(views: Sequence["PodView"]) -> ResourceIssue | None:
     return None
 
 
-def _unconfigured(views: Sequence["PodView"]) -> ResourceIssue | None:
+def _unconfigured(views: Sequence[PodView]) -> ResourceIssue | None:
     problem = unconfigured_message(views)
     if not problem:
         return None
@@ -109,7 +109,7 @@ def _unconfigured(views: Sequence["PodView"]) -> ResourceIssue | None:
     return ResourceIssue("NotConfigured", "; ".join(reasons) or problem)
 
 
-def _refused_children(views: Sequence["PodView"]) -> str:
+def _refused_children(views: Sequence[PodView]) -> str:
     """Return text for a condition's message that names the child resources that the service's pods have rejected.
 
     It is empty if they rejected none.
@@ -121,7 +121,7 @@ def _refused_children(views: Sequence["PodView"]) -> str:
 
 
 def child_ready(
-    child: Body, parent: str, views: Sequence["PodView"], *, is_held: bool, issue: ResourceIssue | None = None
+    child: Body, parent: str, views: Sequence[PodView], *, is_held: bool, issue: ResourceIssue | None = None
 ) -> ConditionState:
     """Return the Ready condition of a resource that belongs to a service, such as a Peerfeed.
 
@@ -142,7 +142,7 @@ def child_ready(
     return state or ConditionState(UNKNOWN, "ServiceNotReady", f"waiting for {parent}; see its conditions")
 
 
-def _still_applied(views: Sequence["PodView"], is_held: bool) -> str:
+def _still_applied(views: Sequence[PodView], is_held: bool) -> str:
     """Return a phrase that tells the user what is in effect while a resource's latest spec is not applied.
 
     `is_held` is True if the service is still running an earlier generation of the resource.
@@ -152,7 +152,7 @@ def _still_applied(views: Sequence["PodView"], is_held: bool) -> str:
     return "it is not applied until this is fixed" if reachable_pods(views) else "fix the spec"
 
 
-def progressing(workload: Workload, views: Sequence["PodView"], revision: int, is_blocked: bool) -> ConditionState:
+def progressing(workload: Workload, views: Sequence[PodView], revision: int, is_blocked: bool) -> ConditionState:
     """Return a service's Progressing condition.
 
     `revision` is the number of the newest stored configuration, which the pods should have. `is_blocked` means that a
@@ -171,7 +171,7 @@ def progressing(workload: Workload, views: Sequence["PodView"], revision: int, i
     return ConditionState(FALSE, "UpToDate", "all pods have the newest configuration")
 
 
-def degraded(views: Sequence["PodView"]) -> ConditionState:
+def degraded(views: Sequence[PodView]) -> ConditionState:
     """Compute a service's Degraded condition from the problems that its pods report.
 
     The reason is that of the first problem, and the message lists the problems by reason.
@@ -209,7 +209,7 @@ def with_warnings(resource: Body, status: Body, warnings: Sequence[ResourceIssue
     return status | {"conditions": [entry for entry in status["conditions"] if entry["type"] != "Degraded"] + merged}
 
 
-def _text(degradation: "Degradation") -> str:
+def _text(degradation: Degradation) -> str:
     """Return the message of a problem that a pod reports.
 
     If the problem concerns a child resource, such as a StoreQueue, the message starts with that resource's name.
@@ -219,10 +219,10 @@ def _text(degradation: "Degradation") -> str:
 
 
 def service_status(
-    summarize: Callable[[Body, Sequence["PodView"]], Mapping[str, object]],
+    summarize: Callable[[Body, Sequence[PodView]], Mapping[str, object]],
     service: Body,
     workload: Workload,
-    views: Sequence["PodView"],
+    views: Sequence[PodView],
     revision: int,
     now: datetime,
     issue: ResourceIssue | None = None,

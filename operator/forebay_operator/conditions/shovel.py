@@ -35,7 +35,7 @@ STATES = {
 def shovel_status(
     shovel: Body,
     workload: Workload,
-    views: Sequence["PodView"],
+    views: Sequence[PodView],
     revision: int,
     now: datetime,
     issue: ResourceIssue | None = None,
@@ -45,12 +45,12 @@ def shovel_status(
     return service_status(shovel_summary, shovel, workload, views, revision, now, issue, overrides)
 
 
-def reported(views: Sequence["PodView"]) -> pb.GetShovelResponse | None:
+def reported(views: Sequence[PodView]) -> pb.GetShovelResponse | None:
     """Return the status that a Shovel's pod reported. Return None if the pod is unreachable or not configured."""
     return next((view.shovel for view in reachable_pods(views) if view.shovel), None)
 
 
-def shovel_summary(shovel: Body, views: Sequence["PodView"]) -> Body:
+def shovel_summary(shovel: Body, views: Sequence[PodView]) -> Body:
     """Return a Shovel's status fields: its state, backlog, lag and message counters.
 
     If its pod reports no status, return the values from the existing status.

@@ -48,7 +48,7 @@ def spill_status(
     spill: Body,
     services: Sequence[Body],
     workload: Workload,
-    views: Sequence["PodView"],
+    views: Sequence[PodView],
     now: datetime,
     issue: ResourceIssue | None = None,
     largest: Sequence[Body] = (),
@@ -84,7 +84,7 @@ def _filling(usage: SpillUsage, largest: Sequence[Body]) -> ConditionState:
     return ConditionState(TRUE, FILLING_REASON, describe_filling(usage, backlogs))
 
 
-def largest_backlogs(views: Mapping[tuple[str, str], Sequence["PodView"]]) -> list[Body]:
+def largest_backlogs(views: Mapping[tuple[str, str], Sequence[PodView]]) -> list[Body]:
     """Return a Spill's `status.largestBacklogs`, which lists the backlogs that use the most Redis memory.
 
     `views` maps the kind and name of each service that uses the Spill to the statuses of its pods.
@@ -101,7 +101,7 @@ def largest_backlogs(views: Mapping[tuple[str, str], Sequence["PodView"]]) -> li
 
 
 def spill_ready(
-    spill: Body, is_used: bool, workload: Workload, views: Sequence["PodView"], issue: ResourceIssue | None = None
+    spill: Body, is_used: bool, workload: Workload, views: Sequence[PodView], issue: ResourceIssue | None = None
 ) -> ConditionState:
     """Return a Spill's Ready condition.
 
@@ -129,7 +129,7 @@ def spill_ready(
     return ConditionState(TRUE, "Connected", "; ".join(["the services that use this Spill are connected", *notes]))
 
 
-def _warnings(views: Sequence["PodView"]) -> dict[str, str]:
+def _warnings(views: Sequence[PodView]) -> dict[str, str]:
     """Return the warnings about the Spill (Redis) that service pods report, as a mapping from reason to message."""
     warnings = (warning for view in reachable_pods(views) for warning in view.warnings)
     return {warning.reason: warning.message for warning in warnings if warning.kind == "Spill"}
@@ -147,7 +147,7 @@ def _not_running(spill: Body, workload: Workload) -> ResourceIssue | None:
     return workload.not_ready or rolling
 
 
-def spill_outage(spill: Body, views: Sequence["PodView"]) -> str:
+def spill_outage(spill: Body, views: Sequence[PodView]) -> str:
     """Return the message with which a service's pod reports that this Spill (Redis) is unavailable.
 
     The result is empty if no pod reports an outage.
@@ -157,7 +157,7 @@ def spill_outage(spill: Body, views: Sequence["PodView"]) -> str:
     return next((entry.message for entry in own if entry.reason == UNAVAILABLE_REASON), "")
 
 
-def _unusable(spill: Body, views: Sequence["PodView"]) -> ResourceIssue | None:
+def _unusable(spill: Body, views: Sequence[PodView]) -> ResourceIssue | None:
     """Return the first problem with this Spill (Redis) that a service's pod reports, or None."""
     for view in reachable_pods(views):
         for degradation in view.degradations:

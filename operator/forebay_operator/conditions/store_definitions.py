@@ -14,9 +14,7 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-def definition_status(
-    child: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
-) -> Body:
+def definition_status(child: Body, views: Sequence[PodView], now: datetime, issue: ResourceIssue | None = None) -> Body:
     """Build the new status of a Store's child resource, such as a StoreExchange, from its Ready condition alone.
 
     `views` are the statuses that the Store's pods reported.
@@ -25,7 +23,7 @@ def definition_status(
     return build_status(child, {"Ready": child_ready(child, parent, views, is_held=False, issue=issue)}, now)
 
 
-def policy_status(policy: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None) -> Body:
+def policy_status(policy: Body, views: Sequence[PodView], now: datetime, issue: ResourceIssue | None = None) -> Body:
     """Return the complete new status of a StorePolicy, with the number of queues to which it applies."""
     status = definition_status(policy, views, now, issue)
     spec = policy["spec"]

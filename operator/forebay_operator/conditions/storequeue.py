@@ -31,9 +31,7 @@ They are not reset, because the messages that they count still exist.
 """
 
 
-def storequeue_status(
-    queue: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
-) -> Body:
+def storequeue_status(queue: Body, views: Sequence[PodView], now: datetime, issue: ResourceIssue | None = None) -> Body:
     """Return the complete new status of a StoreQueue. `views` are the pods of its Store."""
     found = find_queues(queue, views)
     summary: Body = {"consumers": sum(status.consumers for status in found)}
@@ -54,7 +52,7 @@ def storequeue_status(
 
 
 def storequeue_ready(
-    queue: Body, found: Sequence[pb.QueueStatus], views: Sequence["PodView"], issue: ResourceIssue | None
+    queue: Body, found: Sequence[pb.QueueStatus], views: Sequence[PodView], issue: ResourceIssue | None
 ) -> ConditionState:
     """Return a StoreQueue's Ready condition.
 
@@ -78,7 +76,7 @@ def storequeue_ready(
     return state
 
 
-def find_queues(storequeue: Body, views: Sequence["PodView"]) -> list[pb.QueueStatus]:
+def find_queues(storequeue: Body, views: Sequence[PodView]) -> list[pb.QueueStatus]:
     """Return the statuses that the Store's pods report for one StoreQueue."""
     uid = storequeue["metadata"]["uid"]
     return [queue for view in reachable_pods(views) if (queue := view.queue_of(uid))]

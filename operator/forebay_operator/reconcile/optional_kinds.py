@@ -1,18 +1,14 @@
 """Detects whether the CRDs of the Prometheus and Spark operators are installed."""
 
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 import structlog
 
 from forebay_operator.errors import KubeError
+from forebay_operator.kube import Kind
 from forebay_operator.kube.kinds import SERVICE_MONITOR, SPARK_APPLICATION
 from forebay_operator.reconcile.context import ReconcileContext
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay_operator.kube import Kind
 
 log = structlog.stdlib.get_logger(__name__)
 

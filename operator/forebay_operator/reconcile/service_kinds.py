@@ -3,7 +3,7 @@
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from forebay.api.v1alpha1 import Announcer, ConduitNode, Outfeed, Router, Shovel, Store
 from forebay_operator.body import Body
@@ -62,13 +62,11 @@ from forebay_operator.resources import (
 )
 from forebay_operator.settings import Settings
 
-S_contra = TypeVar("S_contra", contravariant=True)
 
-
-class ObjectBuilder(Protocol[S_contra]):
+class ObjectBuilder[S](Protocol):
     """A function that builds the Kubernetes objects of a service."""
 
-    def __call__(self, service: S_contra, spill_hash: str, settings: Settings, /, *, monitoring: bool) -> list[Body]:
+    def __call__(self, service: S, spill_hash: str, settings: Settings, /, *, monitoring: bool) -> list[Body]:
         """Return all Kubernetes objects of a service except its Secrets, in the order in which to apply them."""
 
 

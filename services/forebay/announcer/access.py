@@ -1,12 +1,7 @@
 """Allow and deny lists that decide which torrents are tracked."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from enum import StrEnum
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
 
 
 class AccessMode(StrEnum):

@@ -1,23 +1,16 @@
 """Selects an announcer's resources from a configuration document: the Announcer, its Spill and its Forwarders."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.settings import forwarder_spec
 from forebay.api import read_objects
-from forebay.api.v1alpha1 import Announcer, Forwarder, Spill
-from forebay.runtime.base_service import BaseSelection
+from forebay.api.v1alpha1 import Announcer, Durability, Forwarder, Spill
+from forebay.runtime.base_service import BaseSelection, NamespacedName
+from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.host_environment import ManagedUrl
 from forebay.spill.resource import is_used, spill_url
-
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.api.v1alpha1 import Durability
-    from forebay.runtime.base_service import NamespacedName
-    from forebay.runtime.config.document import ConfigDocument
-    from forebay.runtime.config.revisions import ResourceResult
 
 
 @dataclass

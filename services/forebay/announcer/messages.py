@@ -1,20 +1,15 @@
 """Converts between the announcer's objects and its protobuf messages."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from forebay.announcer.announce import Announce, Event
 from forebay.announcer.errors import RequestError
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
+from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus, ScheduledJob
+from forebay.announcer.swarms.swarm_stats import SwarmStats
 from forebay.announcer.wire.addresses import packed
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus, ScheduledJob
-    from forebay.announcer.swarms.swarm_stats import SwarmStats
 
 ID_BYTES = 20
 """Length of an info hash and of a peer id."""

@@ -1,11 +1,13 @@
 """The announcer's entry point for the runtime: applies configurations and reports degradations."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+import grpc
 from aiohttp import web
+from prometheus_client.metrics_core import Metric
 
 from forebay.announcer.configuration import Selection, select
 from forebay.announcer.frontends.stats_page import PATH
@@ -14,9 +16,12 @@ from forebay.announcer.service_metrics import service_metrics
 from forebay.announcer.servicer import SERVICE, AnnouncerServicer
 from forebay.announcer.tracker import Tracker
 from forebay.api.v1alpha1 import Announcer
+from forebay.common.clock import Clock
 from forebay.common.errors import FieldViolation
 from forebay.pb.announcer.v1.announcer_pb2_grpc import add_AnnouncerServiceServicer_to_server
-from forebay.runtime.base_service import NOT_CONFIGURED
+from forebay.runtime.base_service import NOT_CONFIGURED, NamespacedName, Violations
+from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
@@ -24,17 +29,7 @@ from forebay.spill.resource import planned_url
 from forebay.spill.service import SpillingService
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping, Sequence
-    from pathlib import Path
-
-    import grpc
     from aiohttp.typedefs import Handler
-    from prometheus_client.metrics_core import Metric
-
-    from forebay.common.clock import Clock
-    from forebay.runtime.base_service import NamespacedName, Violations
-    from forebay.runtime.config.document import ConfigDocument
-    from forebay.runtime.config.revisions import ResourceResult
 
 
 class AnnouncerService(SpillingService[Announcer, Selection]):

@@ -1,17 +1,14 @@
 """Prometheus metrics for an announcer's requests, job queue and forwarders."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
 
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
+from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus
     from forebay.announcer.tracker import Tracker
 
 PREFIX = "forebay_announcer"

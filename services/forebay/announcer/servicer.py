@@ -1,7 +1,5 @@
 """The gRPC handlers of AnnouncerService."""
 
-from __future__ import annotations
-
 import asyncio
 import binascii
 from heapq import nsmallest
@@ -12,6 +10,7 @@ import grpc
 
 from forebay.announcer import messages
 from forebay.announcer.wire.addresses import packed
+from forebay.common.clock import Clock
 from forebay.common.errors import (
     FailedPreconditionError,
     NotFoundError,
@@ -28,7 +27,6 @@ from forebay.runtime.grpc.response_size import (
 
 if TYPE_CHECKING:
     from forebay.announcer.tracker import Tracker
-    from forebay.common.clock import Clock
 
 Context = grpc.aio.ServicerContext[Any, Any]
 

@@ -1,7 +1,6 @@
 """Converts Announcer and Forwarder specs to the settings of the announcer's components."""
 
-from __future__ import annotations
-
+from datetime import timedelta
 from ipaddress import ip_network
 from typing import TYPE_CHECKING
 
@@ -15,8 +14,6 @@ from forebay.announcer.frontends.proxies import TrustedNetworks, TrustedProxies
 from forebay.announcer.swarms.swarm_table import SwarmLimits
 
 if TYPE_CHECKING:
-    from datetime import timedelta
-
     from forebay.api.v1alpha1 import AnnouncerSpec, ClientSettings, Forwarder, Forwarding, SwarmSettings, TorrentList
 
 

@@ -1,24 +1,25 @@
 """Assembles a configured announcer from its components and runs their background tasks."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from ipaddress import ip_address
+from pathlib import Path
 from random import Random, SystemRandom
-from typing import TYPE_CHECKING
 
 import structlog
 
+from forebay.announcer.announce import Announce
 from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.echo_filter import sole_echo, without_echoes
 from forebay.announcer.forwarding.forwarder_log import ForwarderLog
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
-from forebay.announcer.forwarding.outcome import UpstreamResponse
-from forebay.announcer.forwarding.status import forwarder_statuses
+from forebay.announcer.forwarding.outcome import Outcome, UpstreamResponse
+from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus, forwarder_statuses
 from forebay.announcer.forwarding.worker_pool import WorkerPool
-from forebay.announcer.frontends.announce_handler import AnnounceHandler
+from forebay.announcer.frontends.announce_handler import AnnounceHandler, RequestCounters
 from forebay.announcer.frontends.grpc_handler import GrpcHandler
 from forebay.announcer.frontends.listeners import ListenAddresses, Listeners
 from forebay.announcer.frontends.stats_page import PATH, StatsPage, TrackerStatus
@@ -40,26 +41,15 @@ from forebay.announcer.swarms.swarm_table import SwarmTable
 from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 from forebay.announcer.upstream.upstreams import UpstreamClient
 from forebay.announcer.wire.addresses import packed
-from forebay.api.v1alpha1 import QueueOverflow
+from forebay.api.v1alpha1 import AnnouncerSpec, QueueOverflow
+from forebay.api.v1alpha1.announcer import TrackerListener
+from forebay.common.clock import Clock
 from forebay.common.network.address import Address
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.memory import PROCESS, Pressure
 from forebay.runtime.network.acceptor import TOO_MANY_CONNECTIONS
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.outcome import Outcome
-    from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus
-    from forebay.announcer.frontends.announce_handler import RequestCounters
-    from forebay.api.v1alpha1 import AnnouncerSpec
-    from forebay.api.v1alpha1.announcer import TrackerListener
-    from forebay.common.clock import Clock
-    from forebay.runtime.tasks import Supervisor
-    from forebay.spill import Spill
+from forebay.runtime.tasks import Supervisor
+from forebay.spill import Spill
 
 EXPIRY_INTERVAL = 1.0
 """Seconds between scans for expired peers."""

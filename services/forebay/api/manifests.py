@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, reduce
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import ValidationError
 
@@ -27,7 +27,6 @@ from forebay.api.violations import Path as FieldPath
 from forebay.api.violations import Violation, suggestion, unknown_fields, violations
 from forebay.common.plurals import Count
 
-R = TypeVar("R", bound=Resource)
 MAX_REPEATS = 10
 """Number of resources for which the same error is reported. One more line counts the others."""
 
@@ -43,7 +42,7 @@ class Manifests:
     warnings: tuple[str, ...] = field(default=(), compare=False)
     """Warnings about parts of the files that were skipped, or that may not mean what their author intended."""
 
-    def of(self, kind: type[R]) -> tuple[R, ...]:
+    def of[R: Resource](self, kind: type[R]) -> tuple[R, ...]:
         """Return all resources of a kind."""
         return tuple(resource for resource in self.resources if isinstance(resource, kind))
 

@@ -1,6 +1,6 @@
 """Base class of the objects in resources: immutable, strict about unknown fields, and camelCase in manifests."""
 
-from typing import Annotated, Any, ClassVar, Self, TypeVar
+from typing import Annotated, Any, ClassVar, Self
 
 from pydantic import BaseModel, ConfigDict, Field, model_validator
 from pydantic.alias_generators import to_camel
@@ -9,10 +9,11 @@ from pydantic_core import PydanticCustomError
 from forebay.api.rules import Rule, Transition, error_context, find_problems
 from forebay.common.field_descriptions import wants_descriptions
 
-T = TypeVar("T")
 MAX_LIST_LENGTH = 1000
-Items = Annotated[tuple[T, ...], Field(max_length=MAX_LIST_LENGTH)]
+type Items[T] = Annotated[tuple[T, ...], Field(max_length=MAX_LIST_LENGTH)]
 """An immutable list with a default length limit."""
+# The code that reads the models' annotations would otherwise see only the alias.
+Items = Items.__value__  # type: ignore[misc]
 NO_CRD_DEFAULT = object()
 """Marks a field whose default is left out of the CRD, so that Kubernetes does not fill it in.
 

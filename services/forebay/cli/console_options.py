@@ -11,7 +11,7 @@ DEFAULT_ADDRESS = "127.0.0.1:7600"
 ADDRESS_HELP = "Address of the web console. If the port is in use, a free one is taken."
 
 
-def console_address(option: str, text: str, insecure: bool) -> "Address":
+def console_address(option: str, text: str, insecure: bool) -> Address:
     """Parse `text` as the web console's listen address. `option` names the option in error messages.
 
     Raises `InputError` if the address is invalid. Without `insecure`, it must also be a loopback address.

@@ -26,7 +26,7 @@ class ConfigClient(ServiceClient):
         with service_errors(self._channel):
             return await self._stub().GetStatus(pb.GetStatusRequest(), timeout=TIMEOUT)
 
-    async def apply(self, document: "ConfigDocument", *, merge: bool = False) -> pb.ApplyResponse:
+    async def apply(self, document: ConfigDocument, *, merge: bool = False) -> pb.ApplyResponse:
         """Apply a configuration document.
 
         Args:
@@ -43,7 +43,7 @@ class ConfigClient(ServiceClient):
         with service_errors(self._channel):
             return await self._stub().Apply(request, timeout=TIMEOUT)
 
-    async def plan(self, document: "ConfigDocument", *, merge: bool = False) -> pb.PlanResponse:
+    async def plan(self, document: ConfigDocument, *, merge: bool = False) -> pb.PlanResponse:
         """Return the changes that `apply` would make, without making them.
 
         Args:
@@ -60,7 +60,7 @@ class ConfigClient(ServiceClient):
         return ConfigServiceStub(self._channel.get())
 
 
-def _encode(document: "ConfigDocument") -> bytes:
+def _encode(document: ConfigDocument) -> bytes:
     # Imported here, because documents need the resource models, which forebay-client does not include.
     from forebay.runtime.config.document import encode
 

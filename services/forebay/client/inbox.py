@@ -3,9 +3,7 @@
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
 class Inbox:
@@ -26,7 +24,7 @@ class Inbox:
         """
         self._is_held = False
 
-    def post(self, step: Callable[[T], None], argument: T) -> None:
+    def post[T](self, step: Callable[[T], None], argument: T) -> None:
         """Schedule the callback `step(argument)` on the event loop.
 
         Unless `hold` is in effect, it runs before anything that the calling thread schedules later. `step` must not

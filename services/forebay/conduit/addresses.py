@@ -1,16 +1,11 @@
 """Conversion between transport addresses and their text form, such as `udp/192.0.2.7:7448`."""
 
-from __future__ import annotations
-
+from collections.abc import Hashable, Iterable
 from ipaddress import IPv6Address, ip_address
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.wire.locators import Locator, parse_locator
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable
-
-    from forebay.protocols.conduit.session.peer import Peer
 
 
 def address_text(address: Any) -> str:

@@ -1,27 +1,19 @@
 """Selects a node's ConduitNode, Spill and authentication keys from a configuration document."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
 from forebay.api import read_objects
 from forebay.api.generated_credentials import CONDUIT_SECRET, has_only_shared_key
-from forebay.api.v1alpha1 import ConduitNode, Spill
+from forebay.api.v1alpha1 import ConduitNode, Durability, Spill
 from forebay.conduit.devices import device_keys, missing_key_files
 from forebay.conduit.specs import derive_peer_id, multicast_warnings, node_settings, transport_settings
-from forebay.runtime.base_service import BaseSelection
+from forebay.protocols.conduit.settings import NodeSettings
+from forebay.protocols.conduit.transport.settings import TransportSettings
+from forebay.runtime.base_service import BaseSelection, NamespacedName
+from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.spill.resource import is_used, spill_url
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.api.v1alpha1 import Durability
-    from forebay.protocols.conduit.settings import NodeSettings
-    from forebay.protocols.conduit.transport.settings import TransportSettings
-    from forebay.runtime.base_service import NamespacedName
-    from forebay.runtime.config.document import ConfigDocument
 
 ADMIT_PEERS = "set spec.authentication, or set spec.allowAnonymous to true to admit anyone"
 

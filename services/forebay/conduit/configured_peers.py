@@ -1,18 +1,12 @@
 """Reports the entries of `spec.peers`, and the resource's other pods, with which the node has no session."""
 
-from __future__ import annotations
+from collections.abc import Collection
 
-from typing import TYPE_CHECKING
-
+from forebay.common.clock import Clock
 from forebay.common.network.address import Address
+from forebay.protocols.conduit.transport.endpoints import Endpoint
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.runtime.service import GRACE_SECONDS, Degradation
-
-if TYPE_CHECKING:
-    from collections.abc import Collection
-
-    from forebay.common.clock import Clock
-    from forebay.protocols.conduit.transport.endpoints import Endpoint
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 
 class ConfiguredPeers:

@@ -1,28 +1,21 @@
 """Handles the Declare requests of gRPC clients."""
 
-from __future__ import annotations
-
 import time
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from forebay.common.errors import AlreadyExistsError, NotFoundError, invalid_field
 from forebay.conduit.errors import translate_errors
+from forebay.conduit.node import ServiceNode
 from forebay.conduit.request_parsing import parse_mode, parse_publisher, parse_qos, parse_queue, parse_resource
-from forebay.conduit.streams.attachments import Quota
+from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
+from forebay.conduit.streams.answer_stream import AnswerStream
+from forebay.conduit.streams.attachments import Attachment, Declared, Quota
 from forebay.conduit.streams.declarations import Resource, SimpleDeclaration, Subscriber
 from forebay.conduit.streams.publisher import Publisher
 from forebay.conduit.streams.subscriber_queue import GuardedQueue, SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.conduit.node import ServiceNode
-    from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
-    from forebay.conduit.streams.answer_stream import AnswerStream
-    from forebay.conduit.streams.attachments import Attachment, Declared
 
 MAX_GUARDED_WRITES = 16
 

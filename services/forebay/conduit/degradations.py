@@ -1,19 +1,16 @@
 """The problems that a running node reports in its status."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from forebay.api.spill_usage import FILLING_PERCENT
+from forebay.api.v1alpha1 import ConduitNode
 from forebay.api.v1alpha1.conduitnode import SampleDurability
 from forebay.common.plurals import Count
 from forebay.protocols.conduit.audience import describe_absence
 from forebay.runtime.service import Degradation
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from forebay.api.v1alpha1 import ConduitNode
     from forebay.conduit.node import ServiceNode
 
 

@@ -1,22 +1,14 @@
 """Turns the rules in `spec.authentication.devices` and their key files into the devices that a node admits."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Iterator, Sequence
 from ipaddress import ip_network
-from typing import TYPE_CHECKING
 
-from forebay.api.device_keys import read_device_keys
-from forebay.api.v1alpha1.conduitnode import PLACEHOLDER
+from forebay.api.device_keys import DeviceKeys, read_device_keys
+from forebay.api.v1alpha1 import ConduitNode, SecretReference
+from forebay.api.v1alpha1.conduitnode import PLACEHOLDER, DeviceRule
 from forebay.common.errors import FieldError
 from forebay.protocols.conduit.device import Device, Right
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-
-    from forebay.api.device_keys import DeviceKeys
-    from forebay.api.v1alpha1 import ConduitNode, SecretReference
-    from forebay.api.v1alpha1.conduitnode import DeviceRule
-    from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.config.document import ConfigDocument
 
 
 def device_keys(node: ConduitNode, document: ConfigDocument) -> DeviceKeys:

@@ -1,16 +1,10 @@
 """Counts and logs the samples that a node discards because a subscriber left or was too slow."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from forebay.common.clock import Clock
+from forebay.conduit.streams.sample_counters import SampleCounters
 from forebay.conduit.streams.subscriber_queue import STALL_SECONDS, Slow
 from forebay.protocols.conduit.unmatched import DISCARD_REMEDY, DISCARDED, UNREAD, UNREAD_REMEDY
 from forebay.runtime.monitoring.throttled_log import DETAILED, ThrottledLog
-
-if TYPE_CHECKING:
-    from forebay.common.clock import Clock
-    from forebay.conduit.streams.sample_counters import SampleCounters
 
 OVERFLOW_REMEDY = "read faster, raise queued_samples, or choose another slow policy"
 STALL_REMEDY = f"read from a full queue at least every {STALL_SECONDS:g} s, or choose SLOW_HOLD or SLOW_DROP"

@@ -1,9 +1,7 @@
 """Maps the errors of the protocol core to the service errors that gRPC clients see."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from forebay.common.errors import (
     FieldViolation,
@@ -25,9 +23,6 @@ from forebay.protocols.conduit.errors import (
     UnknownPublisherError,
     WindowFullError,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 RETRY_SECONDS = 1.0
 

@@ -1,14 +1,9 @@
 """Fan-out of events to watchers, each with its own bounded queue."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
+from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 
 class EventQueue[T]:

@@ -1,16 +1,10 @@
 """Reports lost samples in the log and in the node's status, whatever the cause."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from forebay.common.clock import Clock
 from forebay.common.plurals import Count
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.service import Degradation
 from forebay.spill.metrics import REPORT_SECONDS
-
-if TYPE_CHECKING:
-    from forebay.common.clock import Clock
 
 
 class LossReport:

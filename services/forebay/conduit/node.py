@@ -1,23 +1,26 @@
 """Defines `ServiceNode`, which combines the conduit protocol with the node's gRPC clients and Redis storage."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from weakref import WeakValueDictionary
 
 import structlog
 
+from forebay.api.v1alpha1.conduitnode import DeclaredResource
+from forebay.common.clock import Clock
 from forebay.common.errors import FailedPreconditionError
 from forebay.conduit.discards import DiscardReport
 from forebay.conduit.durable.manager import DurableManager
+from forebay.conduit.durable.recovery import Recovered
 from forebay.conduit.errors import NodeEndedError
 from forebay.conduit.event_broadcaster import EventBroadcaster
 from forebay.conduit.losses import LossReport
 from forebay.conduit.peer_problems import PeerProblemReport
+from forebay.conduit.settings import ClientSettings
 from forebay.conduit.specs import declared_qos
 from forebay.conduit.spilling.owners import SpoolOwner
 from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
@@ -26,33 +29,24 @@ from forebay.conduit.streams.attachments import Attachments
 from forebay.conduit.streams.declarations import Subscriber
 from forebay.conduit.streams.publisher import Publisher
 from forebay.conduit.streams.sample_counters import SampleCounters
-from forebay.protocols.conduit.declarations.events import DeclarationChange
+from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationEvent
+from forebay.protocols.conduit.declarations.resource_definer import Definition
+from forebay.protocols.conduit.device import Device
 from forebay.protocols.conduit.errors import ConduitError, UnknownDeclarationError
 from forebay.protocols.conduit.listener import Listener
+from forebay.protocols.conduit.reliability.discards import Discard
 from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
+from forebay.protocols.conduit.session.events import PeerEvent
+from forebay.protocols.conduit.session.problems import PeerProblem
+from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.transport.discovery import Discovery
 from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
+from forebay.protocols.conduit.transport.settings import TransportSettings
 from forebay.protocols.conduit.wire.messages import ResultStatus
 from forebay.protocols.conduit.wire.properties import Durability
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from forebay.api.v1alpha1.conduitnode import DeclaredResource
-    from forebay.common.clock import Clock
-    from forebay.conduit.durable.recovery import Recovered
-    from forebay.conduit.settings import ClientSettings
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
-    from forebay.protocols.conduit.declarations.resource_definer import Definition
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.reliability.discards import Discard
-    from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
-    from forebay.protocols.conduit.session.events import PeerEvent
-    from forebay.protocols.conduit.session.problems import PeerProblem
-    from forebay.protocols.conduit.settings import NodeSettings
-    from forebay.protocols.conduit.transport.settings import TransportSettings
-    from forebay.runtime.tasks import Supervisor
-    from forebay.spill import Spill
+from forebay.runtime.tasks import Supervisor
+from forebay.spill import Spill
 
 MAX_PEER_EVENTS = 10_000
 """Maximum peer events queued per watcher."""

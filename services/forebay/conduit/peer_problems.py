@@ -1,18 +1,11 @@
 """Reports problems with peers in the log and in the node's status."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.conduit.addresses import address_text
-from forebay.protocols.conduit.session.problems import ProblemKind
+from forebay.protocols.conduit.session.problems import PeerProblem, ProblemKind
 from forebay.runtime.service import Degradation
-
-if TYPE_CHECKING:
-    from forebay.common.clock import Clock
-    from forebay.protocols.conduit.session.problems import PeerProblem
 
 REFUSED = ("PeersRefused", 60.0)
 DEGRADATIONS = {

@@ -1,12 +1,11 @@
 """Validates gRPC requests, and converts their fields to the types of `forebay.protocols.conduit`."""
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.common.errors import invalid_field
 from forebay.conduit.node import PublisherOptions
+from forebay.conduit.settings import ClientSettings
 from forebay.conduit.streams.subscriber_queue import Slow
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
@@ -17,7 +16,6 @@ from forebay.protocols.conduit.wire.properties import Durability
 if TYPE_CHECKING:
     from google.protobuf.duration_pb2 import Duration
 
-    from forebay.conduit.settings import ClientSettings
 
 MAX_SECONDS = 365 * 86_400
 CONGESTIONS = {

@@ -1,19 +1,21 @@
 """The conduit service: starts and reconfigures a node from its ConduitNode resource."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
+from pathlib import Path
 
+import grpc
 import structlog
+from prometheus_client.metrics_core import Metric
 
 from forebay.api.v1alpha1 import ConduitNode
+from forebay.common.clock import Clock
 from forebay.common.ending import hand_over
 from forebay.common.errors import FieldViolation
-from forebay.conduit.configuration import ConduitEnvironment, Selection, select
+from forebay.conduit.configuration import ConduitEnvironment, NodeConfig, Selection, select
 from forebay.conduit.configured_peers import ConfiguredPeers
 from forebay.conduit.degradations import degradations, filling_subscriptions
 from forebay.conduit.devices import admitted_devices, missing_key_files
@@ -26,25 +28,14 @@ from forebay.conduit.specs import client_settings, restart_only_fields
 from forebay.conduit.spilling.owners import parse_owner
 from forebay.pb.conduit.v1.conduit_pb2_grpc import add_ConduitServiceServicer_to_server
 from forebay.protocols.conduit.errors import ConduitError
-from forebay.runtime.base_service import NOT_CONFIGURED
+from forebay.runtime.base_service import NOT_CONFIGURED, NamespacedName, Violations
+from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.config.revisions import ResourceResult
+from forebay.runtime.service import Degradation
 from forebay.spill import Spill, SpillError
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
 from forebay.spill.service import SpillingService
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-    from pathlib import Path
-
-    import grpc
-    from prometheus_client.metrics_core import Metric
-
-    from forebay.common.clock import Clock
-    from forebay.conduit.configuration import NodeConfig
-    from forebay.runtime.base_service import NamespacedName, Violations
-    from forebay.runtime.config.document import ConfigDocument
-    from forebay.runtime.config.revisions import ResourceResult
-    from forebay.runtime.service import Degradation
 
 RECOVERY_TIMEOUT = 3.0
 """Seconds that a starting node waits for Redis. After that it starts without its durable state, and loads it later."""

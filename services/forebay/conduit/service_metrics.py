@@ -1,7 +1,6 @@
 """Prometheus metrics of a node, its peers and its clients."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
@@ -11,8 +10,6 @@ from forebay.conduit.streams.attachments import Quota
 from forebay.protocols.conduit.session.problems import ProblemKind
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
     from forebay.conduit.node import ServiceNode
 
 PREFIX = "forebay_conduit"

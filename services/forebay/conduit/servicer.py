@@ -4,7 +4,7 @@ import asyncio
 import time
 from collections.abc import AsyncIterator, Awaitable, Iterator
 from contextlib import contextmanager, suppress
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import grpc
 
@@ -64,10 +64,6 @@ class Stream(Protocol):
 
     def end(self) -> None:
         """End the stream because the service is shutting down."""
-
-
-S = TypeVar("S", bound=Stream)
-T = TypeVar("T")
 
 
 class ConduitServicer(GeneratedServicer):
@@ -406,7 +402,7 @@ class ConduitServicer(GeneratedServicer):
         """Delete a durable subscription's consumed samples, up to the sequence number in the request."""
         return await SubscriptionHandler(self._node()).acknowledge(request)
 
-    async def _unless_ending(self, work: Awaitable[T]) -> T:
+    async def _unless_ending[T](self, work: Awaitable[T]) -> T:
         """Await `work` and return its result, unless the service shuts down first.
 
         Raises `UnavailableError` in that case.
@@ -422,7 +418,7 @@ class ConduitServicer(GeneratedServicer):
             ending.cancel()
 
     @contextmanager
-    def _running(self, stream: S) -> Iterator[S]:
+    def _running[S: Stream](self, stream: S) -> Iterator[S]:
         """Return a context that tracks an open response stream, so that a shutdown of the service ends it."""
         if self._ending.is_set():
             stream.end()

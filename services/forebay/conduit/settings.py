@@ -1,7 +1,5 @@
 """Defaults and limits for the gRPC clients of a node."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from math import inf
 

@@ -1,13 +1,15 @@
 """Converts a ConduitNode spec into core, transport and client settings."""
 
-from __future__ import annotations
-
 import time
+from collections.abc import Mapping, Sequence
 from hashlib import blake2b
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from forebay.api.v1alpha1.conduits import SequenceNumberWidth
+from forebay.api.v1alpha1 import ConduitNode
+from forebay.api.v1alpha1.conduitnode import ConduitNodeSpec, DeclaredResource
+from forebay.api.v1alpha1.conduits import Conduit, SequenceNumberWidth
+from forebay.api.v1alpha1.conduits import Extras as ExtrasSpec
 from forebay.common.errors import FieldError
 from forebay.conduit.settings import ClientSettings
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
@@ -24,14 +26,6 @@ from forebay.protocols.conduit.transport.local_network import confines_multicast
 from forebay.protocols.conduit.transport.settings import ANY_INTERFACE, TransportSettings
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS, Durability
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from forebay.api.v1alpha1 import ConduitNode
-    from forebay.api.v1alpha1.conduitnode import ConduitNodeSpec, DeclaredResource
-    from forebay.api.v1alpha1.conduits import Conduit
-    from forebay.api.v1alpha1.conduits import Extras as ExtrasSpec
 
 DERIVED_ID_BYTES = 15
 """Number of bytes of a default peer ID that are a hash of the ConduitNode's Kubernetes UID.

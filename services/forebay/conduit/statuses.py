@@ -1,8 +1,7 @@
 """Builds the protobuf responses that describe the node, its peers and its declarations."""
 
-from __future__ import annotations
-
 import time
+from collections.abc import Iterable
 from heapq import nsmallest
 from math import isinf
 from typing import TYPE_CHECKING, cast
@@ -10,18 +9,14 @@ from typing import TYPE_CHECKING, cast
 from forebay.conduit.addresses import address_text
 from forebay.conduit.streams.attachments import Quota
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind
-from forebay.protocols.conduit.session.events import PeerChange
+from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration
+from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind
+from forebay.protocols.conduit.session.events import PeerChange, PeerEvent
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.wire.locators import Locator
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
-
     from forebay.conduit.node import ServiceNode
-    from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
-    from forebay.protocols.conduit.session.events import PeerEvent
-    from forebay.protocols.conduit.session.peer import Peer
 
 PEER_CHANGES = {
     PeerChange.CONNECTED: pb.PEER_CHANGE_CONNECTED,

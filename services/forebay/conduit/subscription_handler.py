@@ -1,24 +1,21 @@
 """Handles the gRPC requests that concern durable subscriptions."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 from forebay.common.errors import FailedPreconditionError, NotFoundError, invalid_field
 from forebay.conduit.durable.formats import Overflow, SubscriptionState
+from forebay.conduit.durable.subscription import DurableSubscription
 from forebay.conduit.errors import translate_errors
 from forebay.conduit.streams.consume_stream import MAX_PREFETCH, ConsumeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import SpillError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from forebay.conduit.durable.subscription import DurableSubscription
     from forebay.conduit.node import ServiceNode
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}")

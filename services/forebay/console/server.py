@@ -26,7 +26,7 @@ log = structlog.stdlib.get_logger(__name__)
 class ConsoleServer(Closing):
     """Serves the console for one installation."""
 
-    def __init__(self, address: Address, open_source: Callable[[], "Source"]) -> None:
+    def __init__(self, address: Address, open_source: Callable[[], Source]) -> None:
         self._address = address
         self._open_source = open_source
         self._guard = Guard(address.host)

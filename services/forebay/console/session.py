@@ -3,7 +3,7 @@
 import json
 from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
 from pathlib import Path
-from typing import Any, Protocol, Self, TypeVar
+from typing import Any, Protocol, Self
 
 from forebay.common.closing import Closing
 from forebay.common.errors import (
@@ -16,7 +16,6 @@ from forebay.common.errors import (
 from forebay.console.source import ConsoleError, Endpoint, Problem, Ref
 from forebay.runtime.monitoring.status_page import Health
 
-T = TypeVar("T")
 DENIED = "AccessDenied"
 
 
@@ -31,7 +30,6 @@ class Client(Protocol):
         """Close the client's connections to the service."""
 
 
-C = TypeVar("C", bound=Client)
 Factory = Callable[[str, Path | None], Any]
 
 
@@ -51,7 +49,7 @@ class Session(Closing):
         """The errors of failed service calls. `attempt` adds them, and `take_problems` removes them for display."""
         self._clients: dict[type, Any] = {}
 
-    def client(self, kind: type[C]) -> C:
+    def client[C: Client](self, kind: type[C]) -> C:
         """Return this session's gRPC client of the class `kind`. The client is created on first use."""
         if kind not in self._clients:
             connect = self._factories.get(kind, kind.connect)
@@ -59,7 +57,7 @@ class Session(Closing):
         client: C = self._clients[kind]
         return client
 
-    async def attempt(self, call: Awaitable[T]) -> T | None:
+    async def attempt[T](self, call: Awaitable[T]) -> T | None:
         """Await a call to the service, and return its result. After a `ServiceError`, record it and return None.
 
         `UnavailableError` and `DeadlineExceededError` are raised instead, because they suggest that the service is

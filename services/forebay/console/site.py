@@ -5,7 +5,7 @@ import secrets
 import time
 from collections.abc import Awaitable, Callable, Mapping
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 import structlog
 from aiohttp import web
@@ -28,7 +28,6 @@ from forebay.console.source import ConsoleError, Problem, Ref, Source
 from forebay.console.topology import diagrams
 from forebay.console.urls import item_url
 
-T = TypeVar("T")
 QUERY_TIMEOUT = 5.0
 ACTION_TIMEOUT = 30.0
 MAX_NOTICES = 100
@@ -134,7 +133,7 @@ class ConsoleSite:
         log.info("console action", action=action.name, kind=item.ref.kind, name=item.ref.name, failed=failed)
         return outcome
 
-    async def _call(
+    async def _call[T](
         self, item: Item, work: Callable[[Call], Awaitable[T]], values: Mapping[str, str], *, read_only: bool
     ) -> T | Problem:
         """Run the query or action `work` against the service that hosts `item`, with a timeout.

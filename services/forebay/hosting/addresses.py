@@ -83,7 +83,7 @@ def join_host_port(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def principals(certificate: "x509.Certificate") -> tuple[str, ...]:
+def principals(certificate: x509.Certificate) -> tuple[str, ...]:
     """Return the DNS names and URIs in a certificate."""
     from cryptography import x509
 

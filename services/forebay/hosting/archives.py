@@ -14,6 +14,7 @@ from forebay.api import ApiError, Manifests, read_files
 from forebay.api.jobs.archive_job import STEADY_UPTIME, archive_arguments, restart_delay, store_arguments
 from forebay.api.jobs.table_schema import HIGH_MISFIT_PERCENT
 from forebay.api.v1alpha1 import Compaction, CompactionSpec
+from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.common.bucket_uris import is_in_bucket
 from forebay.common.command_errors import InputError
 from forebay.hosting.host_options import HostOptions
@@ -21,7 +22,6 @@ from forebay.hosting.job_runner import COMMAND, run_job, spark_options
 from forebay.hosting.spark_program import check_installed, format_options
 
 if TYPE_CHECKING:
-    from forebay.api.v1alpha1 import Service as ServiceResource
     from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig
     from forebay.runtime.config.changes import Identity
 
@@ -54,7 +54,7 @@ def local_output(spec: CompactionSpec, data: Path) -> str:
 
 
 def job_command(
-    compaction: Compaction, services: Mapping["Identity", "ServiceResource"], hosting: HostOptions
+    compaction: Compaction, services: Mapping[Identity, ServiceResource], hosting: HostOptions
 ) -> JobCommand:
     """Return the Spark job's arguments for a continuous archive, or the reason why the job cannot run.
 
@@ -157,7 +157,7 @@ def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
 class LocalArchives:
     """Runs a Spark job for each continuous archive in the manifests that is not suspended."""
 
-    def __init__(self, services: Mapping["Identity", "ServiceResource"], hosting: HostOptions) -> None:
+    def __init__(self, services: Mapping[Identity, ServiceResource], hosting: HostOptions) -> None:
         self.jobs: dict[Identity, LocalArchive] = {}
         self._services = services
         self._hosting = hosting
@@ -174,7 +174,7 @@ class LocalArchives:
             self.jobs[identity] = LocalArchive(identity[-1], wanted[identity])
 
     async def follow(
-        self, group: "ServiceGroup", files: Sequence[Path], on_read: Callable[[Manifests], None] = lambda _: None
+        self, group: ServiceGroup, files: Sequence[Path], on_read: Callable[[Manifests], None] = lambda _: None
     ) -> None:
         """Run the archive jobs until cancelled, and update them whenever the services get a new configuration.
 
@@ -204,13 +204,13 @@ class LocalArchives:
         finally:
             await self._stop([*self.jobs])
 
-    async def _stop(self, identities: Sequence["Identity"]) -> None:
+    async def _stop(self, identities: Sequence[Identity]) -> None:
         await asyncio.gather(*(self.jobs.pop(identity).stop() for identity in identities))
 
 
 @asynccontextmanager
 async def run_archives(
-    group: "ServiceGroup", config: "ServiceGroupConfig", on_read: Callable[[Manifests], None]
+    group: ServiceGroup, config: ServiceGroupConfig, on_read: Callable[[Manifests], None]
 ) -> AsyncIterator[LocalArchives]:
     """Run the Spark jobs of a service group's continuous archives for the duration of the block.
 

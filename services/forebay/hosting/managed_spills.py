@@ -40,7 +40,7 @@ class EmbeddedValkeys:
         """Stop all servers."""
         await asyncio.gather(*self._limit_updates, *(server.stop() for server in self._servers.values()))
 
-    def _server(self, spill: Spill) -> "EmbeddedValkey":
+    def _server(self, spill: Spill) -> EmbeddedValkey:
         from forebay.hosting.embedded_valkey import EmbeddedValkey
 
         managed = spill.spec.managed

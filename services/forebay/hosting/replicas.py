@@ -1,11 +1,11 @@
 """Identity and peer addresses of the replicas of a Store, Router or ConduitNode in a Kubernetes StatefulSet."""
 
-from __future__ import annotations
-
 import os
 import socket
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+from forebay.api.v1alpha1 import ConduitNode, Router, Store
 from forebay.client.channels import FastReconnectSettings
 from forebay.common.clock import SystemClock
 from forebay.common.errors import SettingsError
@@ -16,9 +16,6 @@ from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
 from forebay.runtime.host_environment import HostEnvironment
 
 if TYPE_CHECKING:  # The functions import their own service, since a pod runs only one.
-    from pathlib import Path
-
-    from forebay.api.v1alpha1 import ConduitNode, Router, Store
     from forebay.conduit.service import ConduitNodeService
     from forebay.router.configuration import RouterEnvironment
     from forebay.store.replication.cluster import Cluster

@@ -5,7 +5,7 @@ Access can then be revoked even while an unrelated error keeps the files from be
 
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from forebay.api.errors import SecretError
 from forebay.api.files.manifest_files import find_documents
@@ -13,10 +13,8 @@ from forebay.api.files.secret_manifests import is_secret, read_secret
 from forebay.api.manifests import identify
 from forebay.api.v1alpha1 import KINDS
 from forebay.runtime import Secret
+from forebay.runtime.config.changes import Identity
 from forebay.runtime.config.narrowing import Manifest, StatedConfig
-
-if TYPE_CHECKING:
-    from forebay.runtime.config.changes import Identity
 
 _UNREADABLE: dict[str, Any] = {}
 

@@ -60,7 +60,7 @@ class LocalCompaction:
         self._warning = ""
         self._log = log.bind(compaction=resource.metadata.name)
 
-    def is_due(self, services: Sequence["ServiceState"]) -> bool:
+    def is_due(self, services: Sequence[ServiceState]) -> bool:
         """Return whether the compaction job should start now.
 
         This compares the Compaction's threshold with the amount of data that the services have spilled to Redis.
@@ -143,7 +143,7 @@ def _timestamp() -> str:
 class LocalCompactions:
     """Runs the `compact-spill` Compactions in the manifests that are triggered by a size threshold."""
 
-    def __init__(self, group: "ServiceGroup", now: Callable[[], float] = time.monotonic) -> None:
+    def __init__(self, group: ServiceGroup, now: Callable[[], float] = time.monotonic) -> None:
         self.jobs: dict[Identity, LocalCompaction] = {}
         self.is_held = False
         """Whether the automatic compactions are suspended.
@@ -201,7 +201,7 @@ class LocalCompactions:
 
 
 @asynccontextmanager
-async def run_compactions(group: "ServiceGroup") -> AsyncIterator[LocalCompactions]:
+async def run_compactions(group: ServiceGroup) -> AsyncIterator[LocalCompactions]:
     """For the duration of the block, run a service group's Compactions whenever they reach their thresholds."""
     compactions = LocalCompactions(group)
     task = asyncio.ensure_future(compactions.follow())

@@ -1,10 +1,9 @@
 """Converts lists of trackers to Forwarder manifests: retracker's `forwarders.yml`, or plain text with announce URLs."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Iterable, Iterator
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 import yaml
@@ -13,9 +12,6 @@ from forebay.announcer.errors import ForwardersFileError
 from forebay.api.files.document import Loader
 from forebay.api.manifests import read_object
 from forebay.api.v1alpha1.metadata import API_VERSION
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
 
 SCHEMES = ("http", "https", "udp")
 MAX_ENTRIES = 10_000

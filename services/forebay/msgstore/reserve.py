@@ -10,12 +10,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from threading import RLock
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from forebay.common.library_log import LibraryLogger
 from forebay.runtime.os_features import UNSUPPORTED, ZERO_BLOCK
-
-T = TypeVar("T")
 
 NAME = "reserve"
 """Name of the reserve's file, at the top of a service's data directory."""
@@ -188,7 +186,7 @@ class Reserve:
             return self._release(size + STEP_BYTES)
         return False
 
-    def retry(self, write: Callable[[], T], size: int = 0) -> T:
+    def retry[T](self, write: Callable[[], T], size: int = 0) -> T:
         """Run a small write that is safe to repeat, and return its result.
 
         If it raises an `OSError` for lack of space, release some reserved space and try again.

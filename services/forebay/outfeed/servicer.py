@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import grpc
 
@@ -20,6 +20,7 @@ from forebay.common.errors import (
     invalid_field,
 )
 from forebay.outfeed import withdrawal
+from forebay.outfeed.components import OutfeedComponents
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import IntakeResult, Verdict
 from forebay.outfeed.log.peer_numbers import MAX_PEERS
@@ -36,9 +37,6 @@ from forebay.runtime.grpc.response_size import (
     split,
 )
 from forebay.runtime.monitoring.audit import record_action
-
-if TYPE_CHECKING:
-    from forebay.outfeed.components import OutfeedComponents
 
 Context = grpc.aio.ServicerContext[Any, Any]
 

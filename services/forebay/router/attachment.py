@@ -3,7 +3,7 @@
 import secrets
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from operator import attrgetter
-from typing import Any, TypeVar
+from typing import Any
 
 from forebay.api.access.roles import RECEIVER
 from forebay.common.clock import wall_ms
@@ -30,8 +30,6 @@ from forebay.router.output_queue import MAX_UNREAD_RECEIPTS
 from forebay.router.registry import ThreadRecord
 from forebay.router.role_filter import RoleFilter
 from forebay.router.switch import Switch
-
-T = TypeVar("T", pb.Receipt, pb.Signal)
 
 _SENDER, _RECIPIENT = attrgetter("sender"), attrgetter("recipient")
 
@@ -383,7 +381,7 @@ class Attachment:
         comment = f"a parcel from {parcel.sender} was rejected: {problem}"
         self._switch.alarms.raise_(ALARM_BAD_PARCEL, f"{self.process}@{self._domain}", pb.SEVERITY_WARNING, comment)
 
-    def _answers(self, items: Iterable[T], address: Callable[[T], str]) -> list[T]:
+    def _answers[T: (pb.Receipt, pb.Signal)](self, items: Iterable[T], address: Callable[[T], str]) -> list[T]:
         """Filter the client's acknowledgements or signals, and return those that may be forwarded.
 
         An item is dropped, and an alarm is raised, if the client is not allowed to use the source address that

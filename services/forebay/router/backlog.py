@@ -4,16 +4,14 @@ This module does no I/O. `BacklogWorker` moves the broadcasts to and from Redis.
 """
 
 from collections import deque
+from collections.abc import Callable
 from enum import Enum, auto
 from itertools import count
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.output_queue import OutputQueue
 from forebay.router.settings import OutputQueueLimits
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 _tickets = count(1)
 

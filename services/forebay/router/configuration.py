@@ -1,26 +1,18 @@
 """Selects a router's resources from a configuration document: the Router, its Spill, its key and its RouterLinks."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from forebay.api import read_objects
-from forebay.api.v1alpha1 import Router, RouterLink, Spill
+from forebay.api.v1alpha1 import Durability, Router, RouterLink, Spill
 from forebay.common.errors import FieldError
+from forebay.router.links.settings import LinkSettings
 from forebay.router.specs import link_settings
-from forebay.runtime.base_service import BaseSelection
+from forebay.runtime.base_service import BaseSelection, NamespacedName
+from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.spill.resource import is_used, spill_url
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.api.v1alpha1 import Durability
-    from forebay.router.links.settings import LinkSettings
-    from forebay.runtime.base_service import NamespacedName
-    from forebay.runtime.config.document import ConfigDocument
-    from forebay.runtime.config.revisions import ResourceResult
 
 
 def _no_replicas(_: Router) -> list[str]:

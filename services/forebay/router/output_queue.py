@@ -3,13 +3,11 @@
 import math
 import time
 from collections import deque
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable, Iterable
+from typing import Protocol
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.settings import OutputQueueLimits
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
 
 
 class OverflowStore(Protocol):

@@ -2,7 +2,6 @@
 
 from collections import OrderedDict
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from forebay.common.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -10,11 +9,9 @@ from forebay.protocols.router.address import check_name
 from forebay.protocols.router.errors import BadNameError
 from forebay.protocols.router.skal import ALARM_NO_HEARTBEAT, ALARM_PROCESS_CRASHED
 from forebay.router.attachment import NO_HEARTBEAT, Attachment
+from forebay.router.output_queue import OutputQueue
 from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
-
-if TYPE_CHECKING:
-    from forebay.router.output_queue import OutputQueue
 
 RETRY_SECONDS = 1.0
 CHECKS_PER_HEARTBEAT = 4

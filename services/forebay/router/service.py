@@ -1,13 +1,16 @@
 """The router service: builds a router node from the configuration and runs it in the service runtime."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from pathlib import Path
+
+import grpc
+from prometheus_client.metrics_core import Metric
 
 from forebay.api.access.methods import LINK
 from forebay.api.access.policy import Policy
 from forebay.api.v1alpha1 import AccessRule, Router
+from forebay.common.clock import Clock
 from forebay.common.errors import CertificateError, FieldViolation
 from forebay.common.network.address import Address, with_alias
 from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, ALARM_RECIPIENT_STALLED
@@ -19,24 +22,14 @@ from forebay.router.service_metrics import service_metrics
 from forebay.router.servicer import SERVICE, RouterServicer, add_to_server
 from forebay.router.socket_listeners import SocketListeners
 from forebay.router.specs import domain_rules, retry_settings, router_settings
-from forebay.runtime.base_service import NOT_CONFIGURED
+from forebay.runtime.base_service import NOT_CONFIGURED, NamespacedName, Violations
+from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.config.revisions import ResourceResult
+from forebay.runtime.grpc.socket_context import GrpcServerInfo
 from forebay.runtime.service import Degradation
 from forebay.spill.binding import SpillBinding
 from forebay.spill.resource import planned_url
 from forebay.spill.service import SpillingService
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-    from pathlib import Path
-
-    import grpc
-    from prometheus_client.metrics_core import Metric
-
-    from forebay.common.clock import Clock
-    from forebay.runtime.base_service import NamespacedName, Violations
-    from forebay.runtime.config.document import ConfigDocument
-    from forebay.runtime.config.revisions import ResourceResult
-    from forebay.runtime.grpc.socket_context import GrpcServerInfo
 
 GROUP_LOSS_SECONDS = 300.0
 """Time for which the router stays degraded after a group message was lost."""

@@ -1,7 +1,6 @@
 """Prometheus metrics of a router, its processes and its links."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamily, Metric
@@ -9,8 +8,6 @@ from prometheus_client.metrics_core import CounterMetricFamily, GaugeMetricFamil
 from forebay.protocols.router.skal import NOTICES
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
     from forebay.router.node import RouterNode
 
 PREFIX = "forebay_router"

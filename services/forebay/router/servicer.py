@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import grpc
 
@@ -15,6 +15,7 @@ from forebay.pb.router.v1.router_pb2_grpc import RouterServiceServicer as Genera
 from forebay.pb.router.v1.router_pb2_grpc import add_RouterServiceServicer_to_server
 from forebay.router.attach_requests import read_attach_request
 from forebay.router.attach_stream import AttachStream
+from forebay.router.attachment import Attachment
 from forebay.router.links.link_stream import LinkStream
 from forebay.router.node import RouterNode
 from forebay.router.processes import RETRY_SECONDS
@@ -24,17 +25,13 @@ from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace
 from forebay.runtime.grpc.first_request import read_first_request
-from forebay.runtime.grpc.handlers import send_heartbeats
+from forebay.runtime.grpc.handlers import Handler, send_heartbeats
 from forebay.runtime.grpc.interceptor import caller_of
 from forebay.runtime.grpc.response_size import (
     batches,
     split,
 )
 from forebay.runtime.security.access import Caller
-
-if TYPE_CHECKING:
-    from forebay.router.attachment import Attachment
-    from forebay.runtime.grpc.handlers import Handler
 
 Context = grpc.aio.ServicerContext[Any, Any]
 

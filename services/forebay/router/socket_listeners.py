@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import structlog
 
@@ -20,6 +20,7 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.frames import FrameConnection, FrameError, unix_address
 from forebay.router.attach_requests import read_attach_request
 from forebay.runtime.grpc.connections import connection_limit
+from forebay.runtime.grpc.handlers import Context
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketContext
 from forebay.runtime.network.acceptor import (
     BACKLOG,
@@ -29,9 +30,6 @@ from forebay.runtime.network.acceptor import (
     peer_name,
 )
 from forebay.runtime.security.access import Caller
-
-if TYPE_CHECKING:
-    from forebay.runtime.grpc.handlers import Context
 
 HANDSHAKE_SECONDS = 10.0
 """Time that a connection has for TLS, and then for its hello."""

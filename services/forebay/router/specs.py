@@ -1,19 +1,12 @@
 """Converts Router and RouterLink specs to the router's internal settings."""
 
-from __future__ import annotations
+from collections.abc import Mapping, Sequence
 
-from typing import TYPE_CHECKING
-
-from forebay.api.v1alpha1 import LinkTransport
+from forebay.api.v1alpha1 import LinkRetry, LinkTransport, RouterLink, RouterQueues, RouterSpec
 from forebay.common.network.address import with_alias
 from forebay.router.links.settings import DomainRule, LinkSettings
 from forebay.router.links.window import RetrySettings
 from forebay.router.settings import NameRule, OutputQueueLimits, RouterSettings
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from forebay.api.v1alpha1 import LinkRetry, RouterLink, RouterQueues, RouterSpec
 
 
 def router_settings(spec: RouterSpec, name: str) -> RouterSettings:

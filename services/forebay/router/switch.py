@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -36,8 +36,6 @@ from forebay.router.settings import RouterSettings
 from forebay.router.traces import Tracer
 from forebay.router.unknown_recipient_buffer import RESTART_FACTOR, UnknownRecipientBuffer
 from forebay.runtime.grpc.refusals import Refusals
-
-OutputQueueT = TypeVar("OutputQueueT", bound=OutputQueue)
 
 DEGRADATIONS = {"TOO_MANY_PROCESSES": "ProcessLimit", "TOO_MANY_THREADS": "ThreadLimit"}
 
@@ -145,7 +143,7 @@ class Switch:
         """Create an output queue to a process or router."""
         return self.connect(OutputQueue(name, self.settings.output_queues))
 
-    def connect(self, output_queue: OutputQueueT) -> OutputQueueT:
+    def connect[OutputQueueT: OutputQueue](self, output_queue: OutputQueueT) -> OutputQueueT:
         """Connect an output queue to this switch, and return the queue.
 
         The queue then uses the switch's clock, and calls the switch to resume its paused senders when it drains.

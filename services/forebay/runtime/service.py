@@ -1,13 +1,10 @@
 """The interface that a service implements to be run by a `Host`."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
+from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:  # Spark workers reach this module through `Degradation`, and need neither aiohttp nor the models.
-    from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-
     import grpc
     from aiohttp.typedefs import Handler
     from prometheus_client.metrics_core import Metric

@@ -10,7 +10,7 @@ import asyncio
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Collection
 from contextlib import suppress
-from typing import ClassVar, NoReturn, Protocol, TypeVar
+from typing import ClassVar, NoReturn, Protocol
 
 import structlog
 
@@ -37,9 +37,6 @@ class PumpedQueue(Protocol):
 
     def lost(self) -> None:
         """Tell the queue that it has lost the lease on its data in Redis, and must load that data again."""
-
-
-T = TypeVar("T")
 
 
 class SpillPump[Q: PumpedQueue](ABC):
@@ -149,7 +146,7 @@ class SpillPump[Q: PumpedQueue](ABC):
     def _lease_lost(self, queue: Q) -> None:
         queue.lost()
 
-    async def _retry(self, spill: Spill, call: Callable[[], Awaitable[T]]) -> T:
+    async def _retry[T](self, spill: Spill, call: Callable[[], Awaitable[T]]) -> T:
         """Repeat `call` until it succeeds, waiting for `spill` to be available before each attempt."""
         while True:
             try:

@@ -6,11 +6,10 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from forebay.api.batch_cache import BatchCache
 from forebay.api.store_names import team_of
-from forebay.api.v1alpha1 import Store, StoreQueue, StoreSpec
+from forebay.api.v1alpha1 import Store, StoreImportSpec, StoreQueue, StoreSpec
 from forebay.common.cancellation import shielded
 from forebay.common.errors import FailedPreconditionError, FieldViolation, NotFoundError
 from forebay.common.plurals import Count
@@ -20,29 +19,26 @@ from forebay.lifecycle.catalog import CatalogEntry, ChildResource, Settings
 from forebay.lifecycle.children import child_specs, read_child
 from forebay.lifecycle.manager import DesiredState, LifecycleBackend
 from forebay.lifecycle.report import DetachedData
+from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.tasks import in_thread
 from forebay.store import upgrades
 from forebay.store.backing.queue_directory import DATA, queue_path, stored_queues
 from forebay.store.broker.broker import INTERNAL_NAMES
 from forebay.store.broker.declared_queues import DeclaredQueues, immutable_settings
+from forebay.store.broker.exchanges import ConfiguredExchange
+from forebay.store.broker.imports import Report
 from forebay.store.broker.records import saved_declaration
 from forebay.store.broker.undo_copies import UndoCopies
 from forebay.store.configuration import Implementations, Selection, queue_spec
 from forebay.store.policies import policy_file
+from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
 from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec
+from forebay.store.replication.primary.followers import Followers
 from forebay.store.serving import ServingStore
-
-if TYPE_CHECKING:
-    from forebay.api.v1alpha1 import StoreImportSpec
-    from forebay.pb.store.v1 import store_pb2 as pb
-    from forebay.store.broker.exchanges import ConfiguredExchange
-    from forebay.store.broker.imports import Report
-    from forebay.store.policies.matching import Policy
-    from forebay.store.replication.primary.followers import Followers
 
 KIND = "StoreQueue"
 

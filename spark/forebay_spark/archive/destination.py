@@ -3,7 +3,9 @@
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Protocol, Self, TypeVar
+from typing import Protocol, Self
+
+from pyspark.sql import SparkSession
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.files import DataFile, Target, verify_files
@@ -18,10 +20,6 @@ from forebay_spark.runtime.connect import count_cores
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles, Storage, arrow_files, open_storage
 
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
-
-T = TypeVar("T")
 Count = Callable[[Mapping[str, int]], None]
 """A callback that adds amounts to the archive job's counters, given a mapping of counter name to amount."""
 
@@ -42,7 +40,7 @@ class Destination:
     run_tasks: TaskRunner = run_here
     file_bytes: int = 128 << 20
     """Target size of a data file, in bytes."""
-    spark: "SparkSession | None" = None
+    spark: SparkSession | None = None
     """The Spark session from which S3 endpoints and credentials are taken, or None without Spark."""
     driver_files: ArrowFiles | None = None
     """A file system to use instead of Arrow's own, or None.
@@ -52,7 +50,7 @@ class Destination:
     evaluators: EvaluatorCache = field(default_factory=EvaluatorCache)
 
     @classmethod
-    def open(cls, root: Location, spark: "SparkSession | None") -> Self:
+    def open(cls, root: Location, spark: SparkSession | None) -> Self:
         """Open the storage at `root`, and return the destination for writing an archive there.
 
         Without a Spark session, tasks run in this process. Raises `OptionError` or `StorageError`.
@@ -76,7 +74,7 @@ class Destination:
         if rules.needs_sql:
             self.evaluators.get(self.spark, rules)
 
-    def run_rows(self, rules: TableRows | None, tasks: Sequence[RowTask[T]]) -> list[T]:
+    def run_rows[T](self, rules: TableRows | None, tasks: Sequence[RowTask[T]]) -> list[T]:
         """Run tasks that write table rows, and return their results.
 
         If the table has computed columns or constraints, the rows pass through a Spark DataFrame that evaluates them.

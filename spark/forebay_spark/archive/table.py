@@ -10,6 +10,7 @@ from urllib.parse import unquote
 
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
+from pyspark.sql import SparkSession
 
 from forebay.common.object_storage.client import request_seconds
 from forebay.common.object_storage.errors import delta_problem
@@ -22,7 +23,6 @@ from forebay_spark.storage import Storage, delta_location
 
 if TYPE_CHECKING:
     from deltalake import DeltaTable, Schema
-    from pyspark.sql import SparkSession
 
 COMMIT_NAME = re.compile(r"\d{20}\.json")
 SCHEMA_PROPERTY = "forebay.schema"
@@ -83,7 +83,7 @@ def is_table(storage: Storage, root: Location) -> bool:
     return storage.is_directory(root / LOG)
 
 
-def open_table(root: Location, spark: "SparkSession | None" = None) -> "DeltaTable":
+def open_table(root: Location, spark: SparkSession | None = None) -> DeltaTable:
     """Open the latest version of an archive's Delta table.
 
     The S3 settings come from `spark`, if given. Raises `ForebayError` or `OSError`.
@@ -97,7 +97,7 @@ def open_table(root: Location, spark: "SparkSession | None" = None) -> "DeltaTab
     return table
 
 
-def write_checkpoint(table: "DeltaTable", root: Location, spark: "SparkSession | None") -> None:
+def write_checkpoint(table: DeltaTable, root: Location, spark: SparkSession | None) -> None:
     """Write a Delta checkpoint of the table's loaded version. Call this within `delta_errors`.
 
     deltalake limits each request to 30 seconds, which is too short to upload a large checkpoint over a slow link. This
@@ -113,7 +113,7 @@ def write_checkpoint(table: "DeltaTable", root: Location, spark: "SparkSession |
     table.create_checkpoint()
 
 
-def check_table(table: "DeltaTable", root: Location) -> None:
+def check_table(table: DeltaTable, root: Location) -> None:
     """Check that a Delta table is a Forebay archive that this release can read.
 
     Raises `OptionError` if it lacks an archive's columns or partitioning, and `ArchiveError` if it needs an unsupported
@@ -142,17 +142,17 @@ def delta_errors(action: str) -> Iterator[None]:
         raise StorageError(delta_problem(cause[:MAX_ERROR_LENGTH], action)) from None
 
 
-def table_schema(table: "DeltaTable") -> pa.Schema:
+def table_schema(table: DeltaTable) -> pa.Schema:
     """Return the Arrow schema of a Delta table, including its partition columns."""
     return arrow_schema(table.schema())
 
 
-def arrow_schema(schema: "Schema") -> pa.Schema:
+def arrow_schema(schema: Schema) -> pa.Schema:
     """Convert a Delta table's schema to the Arrow schema used for writing, in which every field is nullable."""
     return pa.schema([(field.name, nullable(field.type)) for field in pa.schema(schema.to_arrow())])
 
 
-def event_time(table: "DeltaTable") -> str:
+def event_time(table: DeltaTable) -> str:
     """Return the name of the event time column, whose date decides the partition of each row.
 
     Return "" if the table is partitioned by the time at which messages were received.
@@ -160,7 +160,7 @@ def event_time(table: "DeltaTable") -> str:
     return table.metadata().configuration.get(EVENT_TIME_PROPERTY, "")
 
 
-def live_paths(table: "DeltaTable", root: Location, paths: Collection[str]) -> set[str]:
+def live_paths(table: DeltaTable, root: Location, paths: Collection[str]) -> set[str]:
     """Filter `paths` down to the data files that the loaded version of the table still contains.
 
     The paths are spelled as in the Delta log.
@@ -168,7 +168,7 @@ def live_paths(table: "DeltaTable", root: Location, paths: Collection[str]) -> s
     return set(_add_actions(table, root, paths)["path"].to_pylist())
 
 
-def _add_actions(table: "DeltaTable", root: Location, paths: Collection[str] | None) -> pa.Table:
+def _add_actions(table: DeltaTable, root: Location, paths: Collection[str] | None) -> pa.Table:
     with delta_errors(f"read the table {root}"):
         actions = pa.table(table.get_add_actions(flatten=True))
     if paths is None:
@@ -176,7 +176,7 @@ def _add_actions(table: "DeltaTable", root: Location, paths: Collection[str] | N
     return actions.filter(pc.is_in(actions["path"], pa.array(list(paths), actions["path"].type)))
 
 
-def table_files(table: "DeltaTable", root: Location, paths: Collection[str] | None = None) -> list[TableFile]:
+def table_files(table: DeltaTable, root: Location, paths: Collection[str] | None = None) -> list[TableFile]:
     """Return the data files of the table's loaded version.
 
     With `paths`, return only the files that have those paths in the Delta log.

@@ -12,11 +12,12 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import date
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
+from pyspark.sql import SparkSession
 
 from forebay_spark.archive.columns import (
     LEVEL_BITS,
@@ -39,11 +40,6 @@ from forebay_spark.runtime.connect import Py4JError, has_jvm
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, is_cancellation, root_cause
 
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
-
-T = TypeVar("T")
-
 
 class SparkStoppedError(JobError):
     """The Spark session has stopped, so no task can ever run again."""
@@ -59,7 +55,7 @@ class TaskRunner(Protocol):
     A task may be executed more than once, but only one of its results is returned.
     """
 
-    def __call__(self, tasks: Sequence[Callable[[], T]], /) -> list[T]:
+    def __call__[T](self, tasks: Sequence[Callable[[], T]], /) -> list[T]:
         """Call each task function, and return the results. Raises `ForebayError` or `OSError`."""
 
 
@@ -72,9 +68,9 @@ def run_here[T](tasks: Sequence[Callable[[], T]]) -> list[T]:
 class SparkRunner:
     """Runs tasks on the executors."""
 
-    spark: "SparkSession"
+    spark: SparkSession
 
-    def __call__(self, tasks: Sequence[Callable[[], T]]) -> list[T]:
+    def __call__[T](self, tasks: Sequence[Callable[[], T]]) -> list[T]:
         """Run the tasks as one Spark job. Raises `SparkFailedError` or one of `INTERRUPTIONS`."""
         with task_errors(self.spark):
             if not has_jvm(self.spark):
@@ -82,7 +78,7 @@ class SparkRunner:
             return self.spark.sparkContext.parallelize(tasks, len(tasks)).map(operator.call).collect()
 
 
-def _run_as_frame[T](spark: "SparkSession", tasks: Sequence[Callable[[], T]]) -> list[T]:
+def _run_as_frame[T](spark: SparkSession, tasks: Sequence[Callable[[], T]]) -> list[T]:
     """Run tasks through Spark Connect, which has no RDDs."""
     from pyspark import cloudpickle
 
@@ -99,7 +95,7 @@ def _run_as_frame[T](spark: "SparkSession", tasks: Sequence[Callable[[], T]]) ->
 
 
 @contextmanager
-def task_errors(spark: "SparkSession") -> Iterator[None]:
+def task_errors(spark: SparkSession) -> Iterator[None]:
     """Convert the failure of a Spark job to `SparkFailedError` or one of `INTERRUPTIONS`."""
     try:
         yield
@@ -109,7 +105,7 @@ def task_errors(spark: "SparkSession") -> Iterator[None]:
         raise (SparkCancelledError if is_cancellation(error) else SparkFailedError)(root_cause(error)) from error
 
 
-def has_stopped(spark: "SparkSession") -> bool:
+def has_stopped(spark: SparkSession) -> bool:
     """Return whether a Spark session was stopped, or its JVM has died."""
     if not has_jvm(spark):
         return bool(getattr(spark, "is_stopped", False))

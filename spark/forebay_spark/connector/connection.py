@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from threading import Thread
 from time import monotonic
-from typing import Self, TypeVar
+from typing import Self
 
 from grpc import StatusCode
 from grpc.aio import AioRpcError
@@ -24,8 +24,7 @@ from forebay.common.errors import PermissionDeniedError, ServiceError, Unavailab
 from forebay.common.private_sockets import private_address
 from forebay.pb.store.v1 import store_pb2 as pb
 
-T = TypeVar("T")
-Call = Callable[[Store], Awaitable[T]]
+type Call[T] = Callable[[Store], Awaitable[T]]
 
 DEFAULT_RETRY_SECONDS = 120.0
 FIRST_CONTACT_SECONDS = 5.0
@@ -87,14 +86,14 @@ class StoreConnection:
         """Return the first and next position of each priority level of a queue; see `Store.positions`."""
         return self.call(lambda store: store.positions(queue, token, observe=observe))
 
-    def call(self, call: Call[T]) -> T:
+    def call[T](self, call: Call[T]) -> T:
         """Call the Store, retrying during temporary outages, and return the result. Raises `ServiceError`.
 
         `call` must be safe to repeat.
         """
         return self.start(call).result()
 
-    def start(self, call: Call[T], retry_seconds: float | None = None) -> Future[T]:
+    def start[T](self, call: Call[T], retry_seconds: float | None = None) -> Future[T]:
         """Start a call to the Store in the background, and return its future.
 
         The call is retried during temporary outages, so it must be safe to repeat.
@@ -126,7 +125,7 @@ class StoreConnection:
         self._thread.join()
         self._loop.close()
 
-    async def _retry(self, call: Call[T], seconds: float) -> T:
+    async def _retry[T](self, call: Call[T], seconds: float) -> T:
         failing_since = None
         while True:
             try:

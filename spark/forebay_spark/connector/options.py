@@ -2,13 +2,10 @@
 
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import TypeVar
 
 from forebay.api.quantities import parse_duration
 from forebay_spark.connector.connection import DEFAULT_RETRY_SECONDS, StoreEndpoint
 from forebay_spark.errors import OptionError
-
-T = TypeVar("T")
 
 COMMON = ("store", "tls", "retryTimeout")
 SPARK_OPTIONS = ("checkpointlocation", "queryname")
@@ -32,7 +29,7 @@ class SourceOptions:
         if unknown := sorted(self._values.keys() - {name.lower() for name in known} - set(SPARK_OPTIONS)):
             raise OptionError(f"{operation} has no option {unknown[0]!r}: use {', '.join(known)}")
 
-    def get(self, name: str, parse: Callable[[str], T], default: T) -> T:
+    def get[T](self, name: str, parse: Callable[[str], T], default: T) -> T:
         """Return an option's value converted by `parse`, or `default` if the option is not set.
 
         A `ValueError` from `parse` should say how to fix the value. It is reported as an `OptionError`.

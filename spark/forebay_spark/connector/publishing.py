@@ -7,9 +7,9 @@
 """
 
 import logging
+from concurrent.futures import Future
 from functools import partial
 from hashlib import sha256
-from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -19,9 +19,6 @@ from forebay.common.clock import Clock, SystemClock
 from forebay.common.errors import PermissionDeniedError, UnavailableError
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.spool import MessageSpool
-
-if TYPE_CHECKING:
-    from concurrent.futures import Future
 
 log = logging.getLogger(__name__)
 

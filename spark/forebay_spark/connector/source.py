@@ -4,8 +4,9 @@ This module has few imports, because Spark loads it in every Python worker that 
 """
 # ruff: noqa: N802 - Spark names the methods
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
+from pyspark.sql import SparkSession
 from pyspark.sql.datasource import DataSource, DataSourceArrowWriter, DataSourceReader, DataSourceStreamReader
 from pyspark.sql.types import StructType
 
@@ -13,13 +14,10 @@ from forebay_spark.connector.schema import schema_with
 from forebay_spark.connector.versions import DataSourceStreamArrowWriter, check_stream_reading, check_stream_writing
 from forebay_spark.history.source import TableSource
 
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
-
 FORMAT = "forebay.store"
 
 
-def start_session(builder: "SparkSession.Builder | None" = None) -> "SparkSession":
+def start_session(builder: SparkSession.Builder | None = None) -> SparkSession:
     """Get or create a Spark session, as `builder.getOrCreate()` does, and `register` the formats.
 
     If no other Java is installed, this uses the one that comes with `forebay[spark]`. Java is started without a fork,
@@ -44,7 +42,7 @@ def start_session(builder: "SparkSession.Builder | None" = None) -> "SparkSessio
     return spark
 
 
-def register(spark: "SparkSession") -> None:
+def register(spark: SparkSession) -> None:
     """Make the formats `forebay.store` and `forebay.table` available in a session."""
     from forebay_spark.runtime.connect import count_cores
 

@@ -3,7 +3,7 @@
 from bisect import bisect_left
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
@@ -29,8 +29,6 @@ from forebay_spark.history.snapshot import Snapshot, TableAccess, select_pieces
 from forebay_spark.history.table_columns import check_columns, check_followable
 from forebay_spark.history.tails import Archived, Tail, Tails, archived_series
 from forebay_spark.history.tasks import QueueStep, TableStep, Task, estimate_rows, task_starts
-
-T = TypeVar("T")
 
 
 class _Unread(NamedTuple):
@@ -157,7 +155,7 @@ class Planner:
             for positions in end.task_ranges(series, range(span.stored.start, span.queued.stop))
         ]
 
-    def _latest(self, plan: Callable[[], T]) -> T:
+    def _latest[T](self, plan: Callable[[], T]) -> T:
         """Load the table's latest version, and return the result of calling `plan`.
 
         `plan` is called again if, while it ran, messages moved from a queue to the table or a file was replaced.

@@ -11,7 +11,8 @@ import threading
 from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
-from typing import TYPE_CHECKING
+
+from pyspark.sql import SparkSession
 
 from forebay.api.jobs.table_schema import check_event_time
 from forebay.common.plurals import Count
@@ -34,9 +35,6 @@ from forebay_spark.errors import OptionError
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.runtime.signals import stop_on_sigterm
 from forebay_spark.storage import UnfencedError, check_parquet_output
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 log = logging.getLogger(__name__)
 
@@ -61,7 +59,7 @@ def check(options: argparse.Namespace) -> None:
             raise OptionError(f"invalid --event-time: {error}") from None
 
 
-def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
     """Archive the queues. Without a session, the tasks run in this process."""
     stop = threading.Event()
     with stop_on_sigterm(stop, spark) if options.interval else nullcontext(), status_reporter(options.status) as report:

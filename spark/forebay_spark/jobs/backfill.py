@@ -11,7 +11,9 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import cast
+
+from pyspark.sql import SparkSession
 
 from forebay.api.jobs.table_schema import Column, names_in
 from forebay_spark.archive.delta.archive import has_commits
@@ -31,9 +33,6 @@ from forebay_spark.archive.table import TableFile, table_files
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.result import JobResult
 
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
-
 
 def day(text: str) -> date:
     """Parse an ISO 8601 date. Raises `ArgumentTypeError`."""
@@ -50,7 +49,7 @@ def check(options: argparse.Namespace) -> None:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
 
 
-def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
     """Backfill the table. Without a session, the tasks run in this process."""
     return backfill(options, Destination.open(options.output, spark))
 

@@ -17,7 +17,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from datetime import timedelta
 from functools import partial
-from typing import TYPE_CHECKING
+
+from pyspark.sql import SparkSession
 
 from forebay.spill import SpillError
 from forebay_spark.compaction.compaction import CompactionLimits
@@ -31,9 +32,6 @@ from forebay_spark.runtime.arguments import size
 from forebay_spark.runtime.connect import count_cores
 from forebay_spark.runtime.progress import progress
 from forebay_spark.runtime.result import JobResult
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 ROTATE_BYTES = 10_000_000
 TASKS_PER_CORE = 4
@@ -64,7 +62,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
+def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     """Compact all backlogs of all given services. Raises `SpillError`, or `OSError` if the URL file cannot be read."""
     limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
     stats = CompactionStats()
@@ -99,7 +97,7 @@ def _stored_bytes(backlogs: Iterable[Backlog]) -> Counter[str]:
     return sizes
 
 
-def _compact(spark: "SparkSession", sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
+def _compact(spark: SparkSession, sizes: Mapping[str, int], task: CompactionTask) -> CompactionStats:
     small = {owner: total for owner, total in sizes.items() if total <= task.task_bytes}
     large = sorted(sizes.keys() - small.keys())
     return _distribute(spark, "owners", small, partial(compact_owners, task)) + _compact_large(spark, large, task)
@@ -110,7 +108,7 @@ def _oldest(age: timedelta | None) -> int | None:
 
 
 def _distribute[T](
-    spark: "SparkSession", unit: str, sizes: Mapping[T, int], compact: Callable[[list[T]], Iterable[CompactionStats]]
+    spark: SparkSession, unit: str, sizes: Mapping[T, int], compact: Callable[[list[T]], Iterable[CompactionStats]]
 ) -> CompactionStats:
     """Compact backlogs in parallel Spark tasks, and return the combined statistics.
 
@@ -133,7 +131,7 @@ def _distribute[T](
         return sum(context.parallelize(groups, len(groups)).map(compact_group).collect(), CompactionStats())
 
 
-def _compact_large(spark: "SparkSession", owners: Sequence[str], task: CompactionTask) -> CompactionStats:
+def _compact_large(spark: SparkSession, owners: Sequence[str], task: CompactionTask) -> CompactionStats:
     stats = CompactionStats()
     if not owners:
         return stats

@@ -5,14 +5,12 @@ job first. A conversion that fails or is killed can be repeated.
 """
 
 import argparse
-from typing import TYPE_CHECKING
+
+from pyspark.sql import SparkSession
 
 from forebay_spark.archive.destination import Destination
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import check_parquet_output, open_storage
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 
 def check(options: argparse.Namespace) -> None:
@@ -20,7 +18,7 @@ def check(options: argparse.Namespace) -> None:
     check_parquet_output(options.output)
 
 
-def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
     """Convert the archive. The session only supplies the settings for S3."""
     from forebay_spark.archive.conversion import convert_archive
 

@@ -5,7 +5,8 @@ Clearing a gap acknowledges it: the record is kept, but is no longer reported. T
 
 import argparse
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
+
+from pyspark.sql import SparkSession
 
 from forebay_spark.archive.cleared_gaps import ClearedGaps
 from forebay_spark.archive.delta.records import read_record, record_number
@@ -18,9 +19,6 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import Storage, open_storage
 
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
-
 
 def needs_spark(options: argparse.Namespace) -> bool:
     """Return whether the job needs a Spark session to access the archive.
@@ -30,7 +28,7 @@ def needs_spark(options: argparse.Namespace) -> bool:
     return bool(options.conf or options.master) or not options.output.uri.startswith(("file:", "s3"))
 
 
-def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
     """List the archive's records of missing messages (gaps). With `--clear`, first mark them as acknowledged."""
     storage = open_storage(spark, options.output)
     listed = []
@@ -47,7 +45,7 @@ def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
 
 
 def _sources(
-    storage: Storage, root: Location, spark: "SparkSession | None"
+    storage: Storage, root: Location, spark: SparkSession | None
 ) -> Iterator[tuple[QueueLayout, str, Progress]]:
     """Yield (file layout, Store name, progress record) for each queue of each Store in an archive."""
     if is_table(storage, root):

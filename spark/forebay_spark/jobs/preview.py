@@ -10,9 +10,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import pyarrow as pa  # type: ignore[import-untyped]
+from pyspark.sql import SparkSession
 
 from forebay.api.jobs.table_schema import Column, format_schema
 from forebay.client.store.client import Store
@@ -35,9 +36,6 @@ from forebay_spark.connector.pages import decode_page
 from forebay_spark.errors import JobError, OptionError
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import arrow_files, open_storage
-
-if TYPE_CHECKING:
-    from pyspark.sql import SparkSession
 
 MAX_SHOWN_BODY_BYTES = 200
 MAX_SHOWN_FIELDS = 50
@@ -68,7 +66,7 @@ class _Sample(NamedTuple):
     version: int = 0
 
 
-def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
+def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
     """Convert a sample of messages to table rows as the archive job would, and return them for display."""
     given = body_schema(options)
     sample = _sample_table(options, spark) if options.input else _sample_queue(options)
@@ -101,7 +99,7 @@ def _columns(schema: BodySchema, bodies: pa.Array) -> tuple[Column, ...]:
     return columns
 
 
-def _sample_table(options: argparse.Namespace, spark: "SparkSession | None") -> _Sample:
+def _sample_table(options: argparse.Namespace, spark: SparkSession | None) -> _Sample:
     root = options.input
     if not is_table(open_storage(spark, root), root):
         raise OptionError(f"{root} is not a Delta table: check --input, or run convert-archive first")

@@ -26,12 +26,12 @@ def is_client_only() -> bool:
     return find_spec("pyspark") is not None and find_spec("pyspark.core") is None
 
 
-def has_jvm(spark: "SparkSession | None") -> bool:
+def has_jvm(spark: SparkSession | None) -> bool:
     """Return whether there is a session, and this process can call its JVM."""
     return hasattr(spark, "sparkContext")
 
 
-def count_cores(spark: "SparkSession") -> int:
+def count_cores(spark: SparkSession) -> int:
     """Return the number of tasks that can run at once now. Executors come and go, so do not cache the result."""
     if has_jvm(spark):
         return spark.sparkContext.defaultParallelism

@@ -78,7 +78,7 @@ def spark_session(
     master: str | None = None,
     conf: Mapping[str, str] | None = None,
     s3: bool = False,
-) -> Iterator["SparkSession"]:
+) -> Iterator[SparkSession]:
     """Open a Spark session for a `with` block, and convert Spark's exceptions to `SparkFailedError`.
 
     Settings in `conf` override Forebay's own. The following arguments apply only if the job was not started by
@@ -107,7 +107,7 @@ def spark_session(
         raise SparkFailedError(root_cause(error)) from error
 
 
-def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) -> "SparkSession":
+def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) -> SparkSession:
     from pyspark.sql import SparkSession
 
     builder = SparkSession.builder.appName(f"forebay {job}").config(map=COMMON)
@@ -133,7 +133,7 @@ def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) 
     return session
 
 
-def start_own_session(builder: "SparkSession.Builder") -> "SparkSession":
+def start_own_session(builder: SparkSession.Builder) -> SparkSession:
     """Start a Spark session for a user's own program, rather than for one of Forebay's jobs.
 
     Forebay adds no setting that could change the program's results. Raises `JavaMissingError` or `OptionError`.
@@ -160,7 +160,7 @@ def _is_remote(options: Mapping[str, object]) -> bool:
     return "spark.remote" in options or "SPARK_REMOTE" in os.environ
 
 
-def _get_or_create(builder: "SparkSession.Builder") -> "SparkSession":
+def _get_or_create(builder: SparkSession.Builder) -> SparkSession:
     """Get or create the session, starting Java without a fork.
 
     gRPC's fork handlers can crash: https://github.com/grpc/grpc/issues/43055.

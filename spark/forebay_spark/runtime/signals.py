@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 @contextmanager
-def stop_on_sigterm(stop: threading.Event, spark: "SparkSession | None") -> Iterator[None]:
+def stop_on_sigterm(stop: threading.Event, spark: SparkSession | None) -> Iterator[None]:
     """Set `stop` if SIGTERM arrives during the block, and keep Spark running."""
     with ExitStack() as handlers:
         if threading.current_thread() is threading.main_thread():

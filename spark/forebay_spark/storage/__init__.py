@@ -36,7 +36,7 @@ __all__ = [
 ]
 
 
-def open_storage(spark: "SparkSession | None", location: Location, *, commits: bool = False) -> Storage:
+def open_storage(spark: SparkSession | None, location: Location, *, commits: bool = False) -> Storage:
     """Return the `Storage` for a location. Call this before Spark reads or writes there.
 
     For S3, this configures the Spark session, and checks the endpoint, the credentials and the bucket. Without a

@@ -68,7 +68,7 @@ class ArrowFiles:
         return f"{location.bucket}{location.path}"
 
 
-def arrow_files(location: Location, spark: "SparkSession | None" = None, *, lasting: bool = False) -> ArrowFiles:
+def arrow_files(location: Location, spark: SparkSession | None = None, *, lasting: bool = False) -> ArrowFiles:
     """Return an `ArrowFiles`, with which Spark tasks can open the pyarrow file system of a location.
 
     The session is used, and errors are raised, as in `delta_location`.
@@ -87,7 +87,7 @@ def arrow_files(location: Location, spark: "SparkSession | None" = None, *, last
     return ArrowFiles(s3_access(location, spark).current(), location.bucket)
 
 
-def delta_location(location: Location, spark: "SparkSession | None" = None) -> tuple[str, dict[str, str]]:
+def delta_location(location: Location, spark: SparkSession | None = None) -> tuple[str, dict[str, str]]:
     """Return the URI and storage options, including secret keys, with which deltalake opens a location.
 
     Without a Spark session, the settings come only from environment variables. The credentials of an IAM role expire,
@@ -118,7 +118,7 @@ def delta_location(location: Location, spark: "SparkSession | None" = None) -> t
     return f"s3://{bucket}{quote(str(location.path))}", {name: value for name, value in options.items() if value}
 
 
-def s3_access(location: Location, spark: "SparkSession | None") -> S3Access:
+def s3_access(location: Location, spark: SparkSession | None) -> S3Access:
     """Return the S3 endpoint and credentials for a location, from the Spark session or the environment.
 
     Raises the same errors as `delta_location`.

@@ -73,7 +73,7 @@ def cloud_access(location: Location) -> CloudAccess:
         raise OptionError(str(error)) from None
 
 
-def is_served_by_connector(spark: "SparkSession | None", location: Location) -> bool:
+def is_served_by_connector(spark: SparkSession | None, location: Location) -> bool:
     """Return whether to access an Azure or Google Cloud location through Hadoop, not Forebay's own client.
 
     Hadoop is used if Spark has the connector for that cloud. The exception is a location where Forebay's own client can
@@ -87,7 +87,7 @@ def is_served_by_connector(spark: "SparkSession | None", location: Location) -> 
         return True
 
 
-def lacks_connector(spark: "SparkSession", location: Location) -> bool:
+def lacks_connector(spark: SparkSession, location: Location) -> bool:
     """Return whether a location is on Azure or Google Cloud, and Spark lacks the Hadoop connector for it.
 
     With Spark Connect the connectors cannot be checked, so the result is True for every location that is not local.
@@ -97,7 +97,7 @@ def lacks_connector(spark: "SparkSession", location: Location) -> bool:
     return location.is_azure_or_google and not has_connector(spark, location)
 
 
-def check_connector(spark: "SparkSession", location: Location, purpose: str) -> None:
+def check_connector(spark: SparkSession, location: Location, purpose: str) -> None:
     """Raise `OptionError` if Spark lacks the Hadoop connector for an Azure or Google Cloud location.
 
     With Spark Connect this cannot be checked, so the error is raised for every location that is not local. `purpose`

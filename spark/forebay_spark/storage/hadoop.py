@@ -51,7 +51,7 @@ class HadoopStorage(Storage):
     Locks and conditional writes are supported only on S3.
     """
 
-    def __init__(self, spark: "SparkSession", location: Location) -> None:
+    def __init__(self, spark: SparkSession, location: Location) -> None:
         context: Any = spark.sparkContext
         self._hadoop = context._jvm.org.apache.hadoop
         self._configuration = context._jsc.hadoopConfiguration()
@@ -251,7 +251,7 @@ class HadoopStorage(Storage):
             files.close()
 
 
-def has_connector(spark: "SparkSession", location: Location) -> bool:
+def has_connector(spark: SparkSession, location: Location) -> bool:
     """Return whether Spark has the classes for a location's scheme. This contacts no server."""
     if not has_jvm(spark):
         return False

@@ -194,7 +194,7 @@ class S3Storage(Storage):
                 return version
         return None
 
-    def _head(self, file: Location) -> "ObjectMeta | None":
+    def _head(self, file: Location) -> ObjectMeta | None:
         with suppress(FileNotFoundError), converted(f"access {file}"):
             return self._store.head(_key(file))
         return None

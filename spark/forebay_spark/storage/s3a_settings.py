@@ -40,7 +40,7 @@ class S3aSettings:
     if those are invalid or incomplete.
     """
 
-    def __init__(self, spark: "SparkSession", location: Location) -> None:
+    def __init__(self, spark: SparkSession, location: Location) -> None:
         context: Any = spark.sparkContext
         self._jvm = context._jvm
         self._configuration = context._jsc.hadoopConfiguration()

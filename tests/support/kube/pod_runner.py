@@ -25,7 +25,7 @@ RESTART_SECONDS = (0.2, 1.0, 2.0, 5.0, 5.0, 5.0, 30.0)
 class PodRunner:
     """Manages a pod from binding to deletion."""
 
-    def __init__(self, client: KubeClient, network: "PodNetwork", volumes: "Volumes", hosts: Path, pod: Body) -> None:
+    def __init__(self, client: KubeClient, network: PodNetwork, volumes: Volumes, hosts: Path, pod: Body) -> None:
         self.client = client
         self.network = network
         self.volumes = volumes

@@ -8,7 +8,6 @@ from collections.abc import Callable
 from copy import deepcopy
 from dataclasses import dataclass, field
 from itertools import count
-from typing import TypeVar
 
 from forebay.spill import (
     Change,
@@ -34,8 +33,6 @@ from forebay.spill.spool.dead_letters import decode
 from forebay.spill.spool.metadata import ResendWindow
 from forebay.spill.spool.spool import EntryBatch, LoadResult
 from support.spill.compacting import Selector
-
-T = TypeVar("T")
 
 AUDIT_BATCH_SIZE = 7
 """Entries per audit read; small, so that other operations interleave."""
@@ -367,7 +364,7 @@ class MemorySpool:
 
     clear = purge
 
-    async def _run(self, name: str, command: Callable[[], T]) -> T:
+    async def _run[T](self, name: str, command: Callable[[], T]) -> T:
         async with self._lock:
             self.commands.append(name)
             await asyncio.sleep(0)

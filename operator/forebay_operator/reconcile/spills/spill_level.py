@@ -11,13 +11,10 @@ Only data that the job could compress or drop counts:
 """
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1.compaction import SpillLimits
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
-
-if TYPE_CHECKING:
-    from forebay_operator.pods import PodView
+from forebay_operator.pods import PodView
 
 _LIMITED_PLACES = (pb.WAITING_PLACE_BACKLOG, pb.WAITING_PLACE_DEFERRED)
 """The sections of a peer's backlog to which a Compaction's age limit applies.
@@ -26,7 +23,7 @@ Entries that are currently being sent are not included, because the job skips th
 """
 
 
-def reducible_bytes(views: Sequence["PodView"], limits: SpillLimits | None, *, has_new_entries: bool = True) -> int:
+def reducible_bytes(views: Sequence[PodView], limits: SpillLimits | None, *, has_new_entries: bool = True) -> int:
     """Return the size in bytes of the largest backlog in a Spill that a Compaction could shrink.
 
     Durable subscriptions do not count. `views` are the statuses of the pods that use the Spill.
@@ -34,7 +31,7 @@ def reducible_bytes(views: Sequence["PodView"], limits: SpillLimits | None, *, h
     return max((size for view in views for size in _sizes(view, limits, has_new_entries)), default=0)
 
 
-def _sizes(view: "PodView", limits: SpillLimits | None, has_new_entries: bool) -> Iterator[int]:
+def _sizes(view: PodView, limits: SpillLimits | None, has_new_entries: bool) -> Iterator[int]:
     if has_new_entries:
         yield view.packable_bytes
     if limits:

@@ -20,33 +20,24 @@ The dispatcher does no I/O and has no clock: `now` is always monotonic seconds. 
 and `finish_job`.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Set as AbstractSet
+from random import Random
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
-from forebay.announcer.announce import STOPPED, Event
+from forebay.announcer.announce import STOPPED, Announce, Event
 from forebay.announcer.forwarding.eligibility import EligibilityTable
 from forebay.announcer.forwarding.failure_policy import FailureAction, FailureDecision, decide
-from forebay.announcer.forwarding.forwarders import ForwarderRegistry
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
+from forebay.announcer.forwarding.forwarders import ForwarderRegistry, ForwarderState
 from forebay.announcer.forwarding.interval import due_after
 from forebay.announcer.forwarding.isolation import SLOW_REQUEST
-from forebay.announcer.forwarding.job import Job
-from forebay.announcer.forwarding.job_observer import NoOverflow
+from forebay.announcer.forwarding.job import Job, PendingKey
+from forebay.announcer.forwarding.job_observer import NoOverflow, Overflow
 from forebay.announcer.forwarding.jobs import InFlightJob, JobTable
 from forebay.announcer.forwarding.load_control import Refusal, RefusalReason, TokenBucket, WorkerScaler, quota
 from forebay.announcer.forwarding.outcome import FailureCause, Outcome, UpstreamFailure, UpstreamResponse
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-    from collections.abc import Set as AbstractSet
-    from random import Random
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.forwarders import ForwarderState
-    from forebay.announcer.forwarding.job import PendingKey
-    from forebay.announcer.forwarding.job_observer import Overflow
-    from forebay.announcer.forwarding.settings import ForwardingSettings
+from forebay.announcer.forwarding.settings import ForwardingSettings
 
 TICK = 5.0
 """Seconds between checks of the retry schedule."""

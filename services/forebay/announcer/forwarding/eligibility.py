@@ -3,21 +3,16 @@
 It also tracks which forwarders know each client, because they receive its `stopped` and `completed` events.
 """
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections import OrderedDict
+from collections.abc import Iterable, Sequence
+from collections.abc import Set as AbstractSet
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from forebay.announcer.forwarding.forwarders import ForwarderState
 from forebay.announcer.forwarding.interval import MAX_INTERVAL
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-    from collections.abc import Set as AbstractSet
-
-    from forebay.announcer.forwarding.forwarders import ForwarderState
 
 RETENTION = 2 * MAX_INTERVAL
 """Seconds to remember a client or torrent after its last announce. By then any tracker has forgotten it."""

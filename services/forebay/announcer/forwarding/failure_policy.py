@@ -12,18 +12,13 @@
   tracker for a minute.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields, replace
 from enum import Enum, auto
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.announcer.forwarding.interval import MAX_SCHEDULED_WAIT
-from forebay.announcer.forwarding.outcome import FailureCause
-
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.outcome import UpstreamFailure
-    from forebay.announcer.forwarding.settings import ForwardingSettings
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure
+from forebay.announcer.forwarding.settings import ForwardingSettings
 
 MIN_SUSPENSION = 10.0
 """Lower bound, in seconds, for a suspension that the tracker requests."""

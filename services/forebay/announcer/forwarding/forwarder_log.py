@@ -1,18 +1,11 @@
 """Logs the errors of forwarders and the changes of their conditions, at a limited rate."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 import structlog
 
-from forebay.announcer.forwarding.forwarders import ForwarderCondition
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from forebay.announcer.forwarding.forwarders import ForwarderState
+from forebay.announcer.forwarding.forwarders import ForwarderCondition, ForwarderState
 
 ERROR_INTERVAL = 60.0
 """Minimum seconds between two logged errors of one forwarder."""

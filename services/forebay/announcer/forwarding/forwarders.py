@@ -1,24 +1,17 @@
 """The state of each forwarder, and the registry that carries it across configuration changes."""
 
-from __future__ import annotations
-
 import math
+from collections.abc import Callable, Iterable, Iterator, Mapping, ValuesView
 from enum import StrEnum
 from itertools import count
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.announcer.forwarding.circuit_breaker import CircuitBreaker, is_tracker_fault
-from forebay.announcer.forwarding.failure_policy import FailureAction
+from forebay.announcer.forwarding.failure_policy import FailureAction, FailureDecision
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.forwarding.isolation import Isolation, RequestTimer
-from forebay.announcer.forwarding.outcome import FailureCause
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping, ValuesView
-
-    from forebay.announcer.forwarding.failure_policy import FailureDecision
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.outcome import UpstreamFailure
-    from forebay.announcer.forwarding.settings import ForwardingSettings
+from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure
+from forebay.announcer.forwarding.settings import ForwardingSettings
 
 NO_SLOT = -1
 """Placeholder for an upstream tracker that has no index (slot) in the per-torrent tables of announce times.

@@ -1,15 +1,10 @@
 """Forwarding jobs that wait outside the queue because their upstream tracker is slow or suspended."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
+from collections.abc import Callable, Iterator
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from forebay.announcer.forwarding.job import Job, PendingKey
+from forebay.announcer.forwarding.job import Job, PendingKey
 
 
 class HeldJobs:

@@ -7,13 +7,8 @@ tasks, and its remaining jobs wait outside the main queue.
 If all trackers are equally slow, none is isolated. The main queue then fills, and its load limits take effect.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable
 from enum import IntEnum, auto
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
 
 SLOW_REQUEST = 0.5
 """Seconds after which a request is overdue."""

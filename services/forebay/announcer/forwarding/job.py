@@ -1,11 +1,8 @@
 """A forwarding job: one client's announce, addressed to one forwarder."""
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from forebay.announcer.announce import Announce
+from forebay.announcer.announce import Announce
 
 PendingKey = tuple[bytes, str, bytes]
 """Info hash, forwarder name and peer id. There is at most one pending job per key."""

@@ -1,11 +1,8 @@
 """Interfaces through which the dispatcher persists jobs and offloads those that do not fit in the queue."""
 
-from __future__ import annotations
+from typing import Protocol
 
-from typing import TYPE_CHECKING, Protocol
-
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.job import Job, PendingKey
+from forebay.announcer.forwarding.job import Job, PendingKey
 
 
 class JobObserver(Protocol):

@@ -1,14 +1,9 @@
 """A bounded FIFO queue of jobs that are ready for a worker."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Iterator
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from forebay.announcer.forwarding.job import Job, PendingKey
+from forebay.announcer.forwarding.job import Job, PendingKey
 
 
 class JobQueue:

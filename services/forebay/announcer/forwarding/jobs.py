@@ -5,25 +5,18 @@ slow or suspended tracker, is scheduled for a retry, or is being sent. It is cal
 tracker that is paused or not configured.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Container, Iterable, Iterator
+from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from forebay.announcer.announce import Announce, Event
+from forebay.announcer.forwarding.forwarders import ForwarderState
 from forebay.announcer.forwarding.held_jobs import HeldJobs
-from forebay.announcer.forwarding.job_observer import NullObserver
+from forebay.announcer.forwarding.job import Job, PendingKey
+from forebay.announcer.forwarding.job_observer import JobObserver, NullObserver
 from forebay.announcer.forwarding.job_queue import JobQueue
 from forebay.announcer.forwarding.schedule import RetrySchedule
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Container, Iterable, Iterator
-    from collections.abc import Set as AbstractSet
-
-    from forebay.announcer.forwarding.forwarders import ForwarderState
-    from forebay.announcer.forwarding.job import Job, PendingKey
-    from forebay.announcer.forwarding.job_observer import JobObserver
-    from forebay.announcer.forwarding.settings import ForwardingSettings
+from forebay.announcer.forwarding.settings import ForwardingSettings
 
 DEFER_SECONDS = 10.0
 """Delay for a scheduled job that finds the queue full."""

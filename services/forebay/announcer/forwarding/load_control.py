@@ -1,15 +1,12 @@
 """Reactions to a filling job queue: throttling, rate limiting, worker scaling and refusing announces."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.job_queue import JobQueue
-    from forebay.announcer.forwarding.settings import ForwardingSettings
+from forebay.announcer.forwarding.job_queue import JobQueue
+from forebay.announcer.forwarding.settings import ForwardingSettings
 
 SCALE_DOWN = 40
 """Fill level of the job queue, in percent, below which the number of workers is reduced."""

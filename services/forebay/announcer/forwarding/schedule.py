@@ -1,15 +1,10 @@
 """The retry schedule: jobs that run at a later time, at most one per torrent and forwarder."""
 
-from __future__ import annotations
-
 import heapq
+from collections.abc import Callable, Iterator
 from itertools import count
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from forebay.announcer.forwarding.job import Job, PendingKey, ScheduleKey
+from forebay.announcer.forwarding.job import Job, PendingKey, ScheduleKey
 
 
 class RetrySchedule:

@@ -1,19 +1,13 @@
 """Read-only snapshots of the job queue and the forwarders, for gRPC, metrics and `/stats`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
-from forebay.announcer.forwarding.forwarders import ForwarderCondition
+from forebay.announcer.forwarding.dispatcher import Dispatcher
+from forebay.announcer.forwarding.forwarders import ForwarderCondition, ForwarderState
+from forebay.announcer.forwarding.job import Job
+from forebay.announcer.forwarding.jobs import QueueCounters
 from forebay.announcer.forwarding.load_control import throttles
-
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.dispatcher import Dispatcher
-    from forebay.announcer.forwarding.forwarders import ForwarderState
-    from forebay.announcer.forwarding.job import Job
-    from forebay.announcer.forwarding.jobs import QueueCounters
-    from forebay.announcer.forwarding.outcome import FailureCause
+from forebay.announcer.forwarding.outcome import FailureCause
 
 UPCOMING = 10
 """Maximum number of scheduled jobs that `QueueStatus.next_scheduled` lists."""

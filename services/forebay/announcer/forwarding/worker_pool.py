@@ -1,34 +1,26 @@
 """The asyncio workers that execute the dispatcher's jobs, and the timers that drive the dispatcher."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 import structlog
 
-from forebay.announcer.forwarding.dispatcher import TICK
+from forebay.announcer.announce import Announce
+from forebay.announcer.forwarding.dispatcher import TICK, Dispatcher
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
+from forebay.announcer.forwarding.job import Job, PendingKey
 from forebay.announcer.forwarding.load_control import SCALE_INTERVAL
-from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure
-from forebay.announcer.forwarding.status import queue_status
+from forebay.announcer.forwarding.outcome import FailureCause, Outcome, UpstreamFailure
+from forebay.announcer.forwarding.status import QueueStatus, queue_status
+from forebay.common.clock import Clock
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.dispatcher import Dispatcher
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.job import Job, PendingKey
-    from forebay.announcer.forwarding.outcome import Outcome
-    from forebay.announcer.forwarding.status import QueueStatus
-    from forebay.common.clock import Clock
-
-    Send = Callable[[ForwarderSpec, Announce], Awaitable[Outcome]]
-    """Sends an announce upstream. Failures are returned, not raised."""
-    OnOutcome = Callable[[Announce, str, Outcome], None]
-    """Called after each attempt with the request, the forwarder's name and the outcome."""
+type Send = Callable[[ForwarderSpec, Announce], Awaitable[Outcome]]
+"""Sends an announce upstream. Failures are returned, not raised."""
+type OnOutcome = Callable[[Announce, str, Outcome], None]
+"""Called after each attempt with the request, the forwarder's name and the outcome."""
 
 CHECK_INTERVAL = 0.1
 """Seconds between checks for overdue requests."""

@@ -1,28 +1,21 @@
 """Protocol-independent handling of parsed announces and scrapes."""
 
-from __future__ import annotations
-
+import asyncio
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from secrets import token_bytes
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import Protocol
 
-from forebay.announcer.announce import ANNOUNCER_ID_BYTES, MAX_VIA_BYTES, STARTED, STOPPED
+from forebay.announcer.access import AccessList
+from forebay.announcer.announce import ANNOUNCER_ID_BYTES, MAX_VIA_BYTES, STARTED, STOPPED, Announce
 from forebay.announcer.errors import RefusedError, TableFullError
 from forebay.announcer.forwarding.backpressure import Backpressure
-from forebay.announcer.swarms.swarm_stats import EMPTY_STATS
-
-if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Callable, Iterable
-
-    from forebay.announcer.access import AccessList
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.frontends.proxies import TrustedNetworks
-    from forebay.announcer.frontends.upstream_wait import UpstreamWait
-    from forebay.announcer.swarms.swarm import Swarm
-    from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
-    from forebay.announcer.swarms.swarm_table import SwarmTable
+from forebay.announcer.frontends.proxies import TrustedNetworks
+from forebay.announcer.frontends.upstream_wait import UpstreamWait
+from forebay.announcer.swarms.swarm import Swarm
+from forebay.announcer.swarms.swarm_stats import EMPTY_STATS, PeerInfo, SwarmStats
+from forebay.announcer.swarms.swarm_table import SwarmTable
 
 BOTH_FAMILIES = 4 + 16
 """Sum of the IPv4 and IPv6 address lengths. Subtracting one family's length gives the other's."""
@@ -45,8 +38,6 @@ BUSY_PROBLEM = (
     "new clients are refused because too many forwarding jobs wait: "
     "raise spec.forwarding.workers, unless `forebay announcer forwarders` shows that the trackers fail"
 )
-
-_Response = TypeVar("_Response")
 
 
 class Refusal(Protocol):
@@ -96,12 +87,11 @@ def _shortened(settings: AnnounceSettings, seconds: int) -> AnnounceSettings:
     return replace(settings, interval=interval, min_interval=min_interval)
 
 
-if TYPE_CHECKING:
-    Respond = Callable[[Announce, Swarm, int, AnnounceSettings], _Response]
-    """Type of a function that builds an announce response.
+type Respond[Response] = Callable[[Announce, Swarm, int, AnnounceSettings], Response]
+"""Type of a function that builds an announce response.
 
-    It receives the announce, its swarm, the client's index in the swarm's peer list, and the response settings.
-    """
+It receives the announce, its swarm, the client's index in the swarm's peer list, and the response settings.
+"""
 
 
 class AnnounceHandler:
@@ -149,9 +139,9 @@ class AnnounceHandler:
         While there are none, `handle` never delays a response to wait for their peers.
         """
 
-    def handle(
-        self, announce: Announce, now: float, respond: Respond[_Response]
-    ) -> _Response | asyncio.Future[_Response]:
+    def handle[Response](
+        self, announce: Announce, now: float, respond: Respond[Response]
+    ) -> Response | asyncio.Future[Response]:
         """Register an announce and return its response, or a future if it waits for upstream peers.
 
         Raises `RefusedError`.
@@ -187,13 +177,13 @@ class AnnounceHandler:
         if not self.access.permits(announce.info_hash):
             raise RefusedError("this torrent is not tracked here")
 
-    def _handle_first(
-        self, announce: Announce, now: float, respond: Respond[_Response], wait: UpstreamWait
-    ) -> _Response | asyncio.Future[_Response]:
+    def _handle_first[Response](
+        self, announce: Announce, now: float, respond: Respond[Response], wait: UpstreamWait
+    ) -> Response | asyncio.Future[Response]:
         is_new = announce.event is STARTED or not self.table.knows(announce)
         swarm, _ = self.register(announce, now)
 
-        def respond_now() -> _Response:
+        def respond_now() -> Response:
             settings = self.settings
             if is_new and not swarm.has_upstream_peers:
                 settings = _shortened(settings, FIRST_INTERVAL)

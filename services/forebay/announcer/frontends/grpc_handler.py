@@ -1,23 +1,16 @@
 """Handles announces that arrive over gRPC."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
 
+from forebay.announcer.announce import Announce
 from forebay.announcer.errors import RefusedError, RequestError
-from forebay.announcer.frontends.announce_handler import RequestCounters
+from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings, RequestCounters
 from forebay.announcer.messages import read_announce
+from forebay.announcer.swarms.swarm import Swarm
 from forebay.announcer.wire.peer_messages import encode_peers
 from forebay.common.turns import Turn
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings
-    from forebay.announcer.swarms.swarm import Swarm
 
 
 class GrpcHandler:

@@ -1,18 +1,14 @@
 """Moves bytes between one client's socket and its `HttpServerProtocol`."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import sys
-from typing import TYPE_CHECKING
 
 import structlog
 
-if TYPE_CHECKING:
-    from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
-    from forebay.announcer.frontends.proxies import TrustedProxies
-    from forebay.common.clock import Clock
+from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
+from forebay.announcer.frontends.proxies import TrustedProxies
+from forebay.common.clock import Clock
 
 READ_BYTES = 64 * 1024
 

@@ -1,24 +1,17 @@
 """Handles the tracker's HTTP endpoints: `/announce`, `/scrape` and status pages."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping
 from functools import lru_cache
 from http import HTTPStatus
-from typing import TYPE_CHECKING
 
+from forebay.announcer.announce import Announce
 from forebay.announcer.errors import RefusedError, RequestError
-from forebay.announcer.frontends.announce_handler import RequestCounters
+from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings, RequestCounters
 from forebay.announcer.frontends.http_response import Page
+from forebay.announcer.swarms.swarm import Swarm
 from forebay.announcer.wire.http_query import read_announce, read_refresh, read_scrape, stated_address
 from forebay.announcer.wire.tracker_response import AnnounceEncoder, failure_response, scrape_response
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings
-    from forebay.announcer.swarms.swarm import Swarm
 
 
 class HttpHandler:

@@ -4,8 +4,6 @@ It uses sockets directly, not aiohttp, because announces are the hot path. They 
 `HttpServerProtocol` can answer them synchronously, with no task or request object for each.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from contextlib import suppress
@@ -13,17 +11,17 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from forebay.announcer.frontends.http_connection import HttpConnection
+from forebay.announcer.frontends.http_handler import HttpHandler
 from forebay.announcer.frontends.http_server_protocol import HttpServerProtocol
+from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.wire.addresses import packed
+from forebay.common.clock import Clock
 from forebay.common.errors import AddressError
+from forebay.common.network.address import Address
 from forebay.runtime.network.acceptor import BACKLOG, Acceptor, bind_in_thread
 from forebay.runtime.network.dual_stack import localhost_socket
 
 if TYPE_CHECKING:
-    from forebay.announcer.frontends.http_handler import HttpHandler
-    from forebay.announcer.frontends.proxies import TrustedProxies
-    from forebay.common.clock import Clock
-    from forebay.common.network.address import Address
     from forebay.runtime.grpc.refusals import Refusals
 
 DEFER_SECONDS = 1

@@ -1,21 +1,16 @@
 """A minimal HTTP/1.1 request parser and router for one tracker connection. It does no I/O."""
 
-from __future__ import annotations
-
+import asyncio
 import re
 from functools import lru_cache
 from http import HTTPStatus
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.announcer.errors import RequestError
+from forebay.announcer.frontends.http_handler import HttpHandler
 from forebay.announcer.frontends.http_response import CLOSE, KEEP_ALIVE, Page, response
+from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.wire.tracker_response import failure_response
-
-if TYPE_CHECKING:
-    import asyncio
-
-    from forebay.announcer.frontends.http_handler import HttpHandler
-    from forebay.announcer.frontends.proxies import TrustedProxies
 
 _END = b"\r\n\r\n"
 _LINE_FEED, _RETURN = b"\n\r"

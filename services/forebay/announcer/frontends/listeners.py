@@ -1,31 +1,27 @@
 """Binds the HTTP and UDP servers, rebinds them when their addresses change, and retries failed binds."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Callable, Mapping
 from random import Random
 from secrets import token_bytes
 from typing import TYPE_CHECKING, NamedTuple, NoReturn
 
 import structlog
 
+from forebay.announcer.frontends.announce_handler import AnnounceHandler
 from forebay.announcer.frontends.http_handler import HttpHandler
-from forebay.announcer.frontends.http_server import HttpServer
+from forebay.announcer.frontends.http_response import Page
+from forebay.announcer.frontends.http_server import HttpLimits, HttpServer
+from forebay.announcer.frontends.proxies import TrustedProxies
 from forebay.announcer.frontends.udp_handler import UdpHandler
 from forebay.announcer.frontends.udp_server import UdpServer
 from forebay.announcer.wire.connection_id import ConnectionIds
 from forebay.common.backoff import Backoff, BackoffSettings
+from forebay.common.clock import Clock
 from forebay.common.errors import AddressError
+from forebay.common.network.address import Address
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
-    from forebay.announcer.frontends.announce_handler import AnnounceHandler
-    from forebay.announcer.frontends.http_response import Page
-    from forebay.announcer.frontends.http_server import HttpLimits
-    from forebay.announcer.frontends.proxies import TrustedProxies
-    from forebay.common.clock import Clock
-    from forebay.common.network.address import Address
     from forebay.runtime.grpc.refusals import Refusals
 
 SECRET_BYTES = 32

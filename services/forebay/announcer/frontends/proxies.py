@@ -1,17 +1,12 @@
 """Determines a client's address from what a trusted proxy, or a trusted client itself, states."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
+from ipaddress import IPv4Network, IPv6Network
 
 from forebay.announcer.errors import RequestError
 from forebay.announcer.wire.addresses import packed
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-    from ipaddress import IPv4Network, IPv6Network
-
-    Network = IPv4Network | IPv6Network
+type Network = IPv4Network | IPv6Network
 
 MAX_ADDRESS_LENGTH = 60
 """Maximum characters of an address, including its port."""

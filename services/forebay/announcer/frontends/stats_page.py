@@ -3,30 +3,25 @@
 The tracker's own port serves only totals, and the health port the full page. Neither shows passkeys in forwarder URLs.
 """
 
-from __future__ import annotations
-
 import json
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import parse_qs, urlsplit
 
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.forwarding.forwarders import ForwarderCondition
-from forebay.announcer.forwarding.status import ForwarderStatus
-from forebay.announcer.frontends.announce_handler import DEFAULT_MIN_INTERVAL
+from forebay.announcer.forwarding.status import ForwarderStatus, QueueStatus
+from forebay.announcer.frontends.announce_handler import DEFAULT_MIN_INTERVAL, RequestCounters
 from forebay.announcer.frontends.http_response import Page
 from forebay.announcer.messages import tracker_origin
+from forebay.announcer.swarms.swarm import Swarm
+from forebay.common.clock import Clock
 from forebay.runtime.monitoring.status_page import Badge, Health, Table, render_status_page
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.status import QueueStatus
-    from forebay.announcer.frontends.announce_handler import RequestCounters
-    from forebay.announcer.swarms.swarm import Swarm
     from forebay.api.v1alpha1 import AnnouncerSpec
-    from forebay.common.clock import Clock
 
 PATH = b"/stats"
 CACHE_SECONDS = 1.0

@@ -4,13 +4,15 @@ To prevent amplification attacks, a response is never larger than the request un
 with a connection id.
 """
 
-from __future__ import annotations
-
+import asyncio
+from collections.abc import Iterable
 from functools import partial
-from typing import TYPE_CHECKING
 
+from forebay.announcer.announce import Announce
 from forebay.announcer.errors import RefusedError, RequestError
-from forebay.announcer.frontends.announce_handler import RequestCounters
+from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings, RequestCounters
+from forebay.announcer.swarms.swarm import Swarm
+from forebay.announcer.wire.connection_id import ConnectionIds
 from forebay.announcer.wire.udp_packet import (
     ANNOUNCE,
     ANNOUNCED,
@@ -32,15 +34,6 @@ from forebay.announcer.wire.udp_packet import (
     scrape_response,
     stated_address,
 )
-
-if TYPE_CHECKING:
-    import asyncio
-    from collections.abc import Iterable
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.frontends.announce_handler import AnnounceHandler, AnnounceSettings
-    from forebay.announcer.swarms.swarm import Swarm
-    from forebay.announcer.wire.connection_id import ConnectionIds
 
 _HEADER_BYTES = REQUEST.size
 _MIN_BYTES = {ANNOUNCE: MIN_ANNOUNCE_BYTES, SCRAPE: MIN_SCRAPE_BYTES}

@@ -1,24 +1,20 @@
 """The tracker's UDP server: reads packets and sends the responses of a `UdpHandler`."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import structlog
 
 from forebay.announcer.frontends.datagram_batch import IS_AVAILABLE, DatagramBatch
 from forebay.announcer.frontends.single_datagrams import SingleDatagrams
+from forebay.announcer.frontends.udp_handler import UdpHandler
+from forebay.common.clock import Clock
 from forebay.common.errors import AddressError
+from forebay.common.network.address import Address
 from forebay.runtime.network.dual_stack import IPV4_LOCALHOST, IPV6_LOOPBACK
-
-if TYPE_CHECKING:
-    from forebay.announcer.frontends.udp_handler import UdpHandler
-    from forebay.common.clock import Clock
-    from forebay.common.network.address import Address
 
 RECEIVE_BUFFER_BYTES = 4 << 20
 """Requested socket buffer size. The kernel may grant less."""

@@ -4,25 +4,18 @@ Answering at once with a short announce interval would not be enough. libtorrent
 minutes between announces.
 """
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
+from forebay.announcer.announce import Announce
+from forebay.announcer.forwarding.dispatcher import Dispatcher
 from forebay.announcer.forwarding.isolation import Pace
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.dispatcher import Dispatcher
-    from forebay.announcer.swarms.swarm import Swarm
+from forebay.announcer.swarms.swarm import Swarm
 
 MAX_WAITING = 10_000
 """Maximum number of deferred responses. Further clients are answered immediately."""
 MAX_WAITING_PER_TORRENT = 100
-
-_Response = TypeVar("_Response")
 
 
 class _Waiter(NamedTuple):
@@ -62,9 +55,9 @@ class UpstreamWait:
             for state in self.forwarders
         )
 
-    def defer(
-        self, announce: Announce, swarm: Swarm, seconds: float, respond: Callable[[], _Response]
-    ) -> asyncio.Future[_Response] | None:
+    def defer[Response](
+        self, announce: Announce, swarm: Swarm, seconds: float, respond: Callable[[], Response]
+    ) -> asyncio.Future[Response] | None:
         """Delay the response to an announce until upstream trackers supply peers, and return a future for it.
 
         Returns None if the client should be answered at once, for example because no peers can be expected within
@@ -76,7 +69,7 @@ class UpstreamWait:
         if self._is_closed or is_full or self.is_overloaded or not self._expects_peers(announce, seconds):
             return None
         loop = asyncio.get_running_loop()
-        future: asyncio.Future[_Response] = loop.create_future()
+        future: asyncio.Future[Response] = loop.create_future()
         timer = loop.call_later(seconds, self._respond, info_hash, future)
         self._waiting.setdefault(info_hash, {})[future] = _Waiter(announce, swarm, seconds, respond, timer)
         self._count += 1

@@ -7,15 +7,10 @@
   jobs are assumed to be stored there.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from itertools import islice
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from forebay.announcer.forwarding.job import Job, PendingKey
+from forebay.announcer.forwarding.job import Job, PendingKey
 
 Batch = dict["PendingKey", "Job | None"]
 """A set of changes to the Redis job table, by job key. Each value is the job to store, or None to delete the job."""

@@ -1,15 +1,12 @@
 """A digest that identifies a forwarder's spec across restarts and releases."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import fields, is_dataclass
 from functools import lru_cache
 from hashlib import sha256
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 
 SIZE = 8
 """Digest length in bytes."""

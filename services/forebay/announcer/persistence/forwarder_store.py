@@ -1,24 +1,19 @@
 """Persists disabled and suspended forwarders on disk, so that a restart does not enable them."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import math
-from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
+from pathlib import Path
+from typing import Any, NamedTuple, NoReturn
 
 import structlog
 
+from forebay.announcer.forwarding.dispatcher import Dispatcher
+from forebay.announcer.forwarding.forwarders import ForwarderState
 from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.persistence.digest import spec_digest
+from forebay.common.clock import Clock
 from forebay.msgstore.disk import RealDisk, replace
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from forebay.announcer.forwarding.dispatcher import Dispatcher
-    from forebay.announcer.forwarding.forwarders import ForwarderState
-    from forebay.common.clock import Clock
 
 NAME = "forwarders.json"
 VERSION = 1

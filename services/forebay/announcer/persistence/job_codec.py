@@ -9,16 +9,11 @@ Format version 1. Sizes are in bytes, and integers are big-endian:
 Times are microseconds since the epoch. An absent value is stored as 0 with its flag cleared.
 """
 
-from __future__ import annotations
-
 from struct import Struct, error
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.announcer.announce import Announce, Event
-from forebay.announcer.forwarding.job import Job
-
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.job import PendingKey
+from forebay.announcer.forwarding.job import Job, PendingKey
 
 VERSION = 1
 COMPACT, NO_PEER_ID, LEFT, NUMWANT, SCHEDULED = (1 << bit for bit in range(5))

@@ -8,27 +8,21 @@ are deleted, and jobs are still read out of the stream. A job that is read from 
 because the stream entry can be deleted safely only once the row exists.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 import structlog
 
-from forebay.announcer.persistence.change_buffer import ChangeBuffer
+from forebay.announcer.forwarding.dispatcher import Dispatcher
+from forebay.announcer.forwarding.job import Job, PendingKey
+from forebay.announcer.persistence.change_buffer import Batch, ChangeBuffer
 from forebay.announcer.persistence.digest import NO_DIGEST, spec_digest
 from forebay.announcer.persistence.job_codec import ClockReading, decode, due, encode, row_key
 from forebay.announcer.persistence.overflow_stream import OverflowStream
 from forebay.common.cancellation import shielded
-from forebay.spill import LeaseLostError, Row, SpillError, SpillFullError
-
-if TYPE_CHECKING:
-    from forebay.announcer.forwarding.dispatcher import Dispatcher
-    from forebay.announcer.forwarding.job import Job, PendingKey
-    from forebay.announcer.persistence.change_buffer import Batch
-    from forebay.common.clock import Clock
-    from forebay.spill import Spill
+from forebay.common.clock import Clock
+from forebay.spill import LeaseLostError, Row, Spill, SpillError, SpillFullError
 
 OWNER = "jobs"
 BATCH = 1000

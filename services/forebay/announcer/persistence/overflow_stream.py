@@ -13,29 +13,23 @@ A job first goes to a write buffer in memory, from there to the stream, and fina
   is gone. A `stopped` announce is still sent.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import structlog
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.backpressure import Backpressure
+from forebay.announcer.forwarding.dispatcher import Dispatcher
+from forebay.announcer.forwarding.job import Job, PendingKey
 from forebay.announcer.persistence.digest import NO_DIGEST, spec_digest
 from forebay.announcer.persistence.job_codec import ClockReading, decode, encode
-from forebay.spill import SpillFullError
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.announcer.forwarding.dispatcher import Dispatcher
-    from forebay.announcer.forwarding.job import Job, PendingKey
-    from forebay.common.clock import Clock
-    from forebay.spill import Entry, Spill
-    from forebay.spill.lease import LeaseHolder
+from forebay.common.clock import Clock
+from forebay.spill import Entry, Spill, SpillFullError
+from forebay.spill.lease import LeaseHolder
 
 OWNER = "overflow"
 BATCH = 1000

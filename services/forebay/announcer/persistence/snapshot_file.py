@@ -1,17 +1,14 @@
 """Writes the swarm snapshot file atomically, and recovers the intact blocks of a damaged one."""
 
-from __future__ import annotations
-
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 import structlog
 
+from forebay.announcer.swarms.record import SwarmRecord
 from forebay.announcer.swarms.snapshot import HEAD, MAGIC, pack_block, read_head, unpack_block
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
-
-    from forebay.announcer.swarms.record import SwarmRecord
     from forebay.msgstore.disk import Disk, File
 
 NAME = "swarms"

@@ -1,22 +1,17 @@
 """Persists swarms in periodic snapshots, and restores them at start-up."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, NoReturn
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NoReturn
 
 import structlog
 
 from forebay.announcer.persistence.snapshot_file import DAMAGED, NAME, SnapshotReader, SnapshotWriter
 from forebay.announcer.swarms.snapshot import pack_block, pack_swarm
+from forebay.announcer.swarms.swarm_table import SwarmTable
+from forebay.common.clock import Clock
 from forebay.msgstore.disk import RealDisk
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
-    from pathlib import Path
-
-    from forebay.announcer.swarms.swarm_table import SwarmTable
-    from forebay.common.clock import Clock
 
 SLICE = 0.001
 """Seconds of serialization before yielding to the event loop."""

@@ -1,11 +1,6 @@
 """Counts the clients that announce over both IPv4 and IPv6 with the same peer id and key (BEP 7)."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from forebay.announcer.swarms.peer_list import PeerList
+from forebay.announcer.swarms.peer_list import PeerList
 
 
 class DualStackClients:

@@ -1,15 +1,11 @@
 """Finds the largest swarms with an incremental scan."""
 
-from __future__ import annotations
-
 import math
 from heapq import nlargest
 from itertools import chain
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from forebay.announcer.swarms.swarm import Swarm
-    from forebay.announcer.swarms.swarm_table import SwarmTable
+from forebay.announcer.swarms.swarm import Swarm
+from forebay.announcer.swarms.swarm_table import SwarmTable
 
 TOP_COUNT = 20
 CALLS_PER_SCAN = 60

@@ -5,21 +5,14 @@ is identified by its endpoint, since that is what other peers connect to. If a k
 endpoint, its entry moves there.
 """
 
-from __future__ import annotations
-
 from array import array
+from collections.abc import Callable
 from itertools import islice
 from struct import iter_unpack
-from typing import TYPE_CHECKING
 
 from forebay.announcer.swarms.record import PeerRecords
-from forebay.announcer.swarms.sampling import draw
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.announcer.swarms.sampling import Random
-    from forebay.announcer.swarms.swarm_stats import PeerInfo
+from forebay.announcer.swarms.sampling import Random, draw
+from forebay.announcer.swarms.swarm_stats import PeerInfo
 
 PEER_ID = 20
 """Bytes of a peer id."""

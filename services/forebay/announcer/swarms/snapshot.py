@@ -10,19 +10,15 @@ Format version 1. Sizes are in bytes, integers are little-endian, and the checks
 `clock` is wall time minus monotonic time in seconds, and `seen` is monotonic. An empty block ends the file.
 """
 
-from __future__ import annotations
-
 import sys
 from array import array
+from collections.abc import Iterator
 from struct import Struct, error
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from google_crc32c import extend, value
 
 from forebay.announcer.swarms.record import EMPTY, PeerRecords, SwarmRecord
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 VERSION = 1
 MAGIC = b"FBsw"

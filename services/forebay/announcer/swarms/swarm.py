@@ -1,21 +1,12 @@
 """One torrent's swarm: its local IPv4 and IPv6 peers, and those learned from upstream trackers."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from forebay.announcer.announce import COMPLETED, PAUSED
+from forebay.announcer.announce import COMPLETED, PAUSED, Announce
 from forebay.announcer.swarms.dual_stack import DualStackClients
 from forebay.announcer.swarms.peer_list import PORT, PeerCounter, PeerList
 from forebay.announcer.swarms.record import EMPTY, SwarmRecord
-from forebay.announcer.swarms.swarm_stats import SwarmStats
-from forebay.announcer.swarms.upstream_peer_cache import UpstreamPeerCache
-
-if TYPE_CHECKING:
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.swarms.sampling import Random
-    from forebay.announcer.swarms.swarm_stats import PeerInfo
-    from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
+from forebay.announcer.swarms.sampling import Random
+from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
+from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration, UpstreamPeerCache
 
 V4, V6 = 4, 16
 """Address families, identified by their address length in bytes."""

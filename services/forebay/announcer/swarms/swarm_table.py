@@ -1,25 +1,18 @@
 """The table of all swarms, with size limits and incremental expiry of peers."""
 
-from __future__ import annotations
-
 import math
 from collections import OrderedDict
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
-from forebay.announcer.announce import STOPPED
+from forebay.announcer.announce import STOPPED, Announce
 from forebay.announcer.errors import TableFullError
 from forebay.announcer.swarms.peer_list import PeerCounter
 from forebay.announcer.swarms.record import EMPTY, SwarmRecord
+from forebay.announcer.swarms.sampling import Random
 from forebay.announcer.swarms.swarm import Swarm
 from forebay.announcer.swarms.swarm_stats import SwarmStats
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.swarms.sampling import Random
-    from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
+from forebay.announcer.swarms.upstream_peer_cache import CacheGeneration
 
 CALLS_PER_SCAN = 60
 """Number of `SwarmTable.expire` calls over which one scan of all swarms is spread.

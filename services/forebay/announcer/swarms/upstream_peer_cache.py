@@ -4,16 +4,10 @@ The cache has two generations. New data joins the current one, which replaces th
 that is no longer reported therefore stays for one to two lifetimes.
 """
 
-from __future__ import annotations
+from collections.abc import Callable, Container
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
-from forebay.announcer.swarms.sampling import draw
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Container
-
-    from forebay.announcer.swarms.sampling import Random
+from forebay.announcer.swarms.sampling import Random, draw
 
 LIFETIME = 3600.0
 """Seconds after which the cache of upstream peers drops its older set of peers and starts a new one.

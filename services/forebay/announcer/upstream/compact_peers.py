@@ -1,13 +1,9 @@
 """Normalizes the peers in an upstream response to compact form, dropping unusable ones."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 MAX_PEERS = 1000
 """Peers beyond this number in one response are ignored. No real tracker sends so many."""

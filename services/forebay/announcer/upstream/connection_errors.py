@@ -1,7 +1,5 @@
 """Maps socket and DNS errors to upstream failure causes."""
 
-from __future__ import annotations
-
 import errno
 import socket
 

@@ -1,16 +1,12 @@
 """A short-lived DNS cache for the host names of trackers."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections import OrderedDict
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.common.cancellation import shielded
-
-if TYPE_CHECKING:
-    from forebay.runtime.network.happy_eyeballs import AddressInfo
+from forebay.runtime.network.happy_eyeballs import AddressInfo
 
 TTL = 10.0
 """Seconds for which the result of a successful DNS lookup is used without a new lookup."""

@@ -1,20 +1,15 @@
 """A pool of keep-alive connections to upstream HTTP trackers."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING, NamedTuple, cast
+import ssl
+from collections.abc import Callable
+from typing import NamedTuple, cast
 
 from forebay.announcer.errors import HttpError
 from forebay.announcer.upstream.dns_cache import DnsCache
 from forebay.announcer.upstream.http_reply import HttpReply, ReplyReader, TooLongError
 from forebay.announcer.wire.addresses import packed
 from forebay.runtime.network.happy_eyeballs import connect_any, demote
-
-if TYPE_CHECKING:
-    import ssl
-    from collections.abc import Callable
-
 
 IDLE_TIMEOUT = 60.0
 """Seconds to keep an idle connection."""

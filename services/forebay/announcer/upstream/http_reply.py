@@ -4,8 +4,6 @@ Trackers are tested against BitTorrent clients, so this is as lenient as libtorr
 A connection whose reply was ambiguous is not used again.
 """
 
-from __future__ import annotations
-
 import re
 import zlib
 from typing import NamedTuple

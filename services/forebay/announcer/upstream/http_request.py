@@ -1,16 +1,11 @@
 """Builds HTTP announce requests for upstream trackers (BEP 3, 7, 23)."""
 
-from __future__ import annotations
-
 import ipaddress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 from urllib.parse import quote, quote_from_bytes, urlsplit
 
-from forebay.announcer.announce import Event
-
-if TYPE_CHECKING:
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
+from forebay.announcer.announce import Announce, Event
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 
 UNKNOWN_LEFT = 2**63 - 1
 """The `left` value (bytes still to download) that is forwarded if the client gave none.

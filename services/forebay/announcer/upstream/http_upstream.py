@@ -4,29 +4,23 @@ This uses its own connection pool and DNS cache instead of aiohttp's client, whi
 One client announce can fan out to 100 trackers, on the event loop that also serves the clients.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections import OrderedDict
 from email.utils import parsedate_to_datetime
 from functools import lru_cache
 from http import HTTPStatus
-from typing import TYPE_CHECKING
 from urllib.parse import urljoin
 
+from forebay.announcer.announce import Announce
 from forebay.announcer.errors import HttpError
-from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
+from forebay.announcer.forwarding.outcome import FailureCause, Outcome, UpstreamFailure
 from forebay.announcer.upstream.connection_errors import connection_failure
 from forebay.announcer.upstream.http_pool import HttpPool, Origin
 from forebay.announcer.upstream.http_reply import MAX_BODY_BYTES, HttpReply, decompress
 from forebay.announcer.upstream.http_request import HttpUrl, announce_query, get_request, parse_url
 from forebay.announcer.upstream.response_parser import parse_response, printable
-
-if TYPE_CHECKING:
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.outcome import Outcome
-    from forebay.common.clock import Clock
+from forebay.common.clock import Clock
 
 MAX_REDIRECTS = 5
 MAX_RETRY_AFTER_LENGTH = 64

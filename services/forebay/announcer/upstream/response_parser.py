@@ -1,7 +1,5 @@
 """Parses the bencoded announce response of an HTTP tracker (BEP 3, 7, 23, 24, 31)."""
 
-from __future__ import annotations
-
 import math
 from typing import Any, NamedTuple
 

@@ -1,19 +1,14 @@
 """The socket to one UDP tracker, with its open transactions and its connection id."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import socket
-from typing import TYPE_CHECKING, cast
+from collections.abc import Callable
+from typing import cast
 
 from forebay.announcer.upstream.udp_messages import CONNECT, ERRORS, HEAD, connect_request, connection_id
 from forebay.announcer.wire.addresses import packed
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.common.clock import Clock
+from forebay.common.clock import Clock
 
 CONNECTION_ID_TTL = 60.0
 """Seconds for which a connection id may be used (BEP 15)."""

@@ -1,25 +1,18 @@
 """Encodes requests to UDP trackers and decodes their responses (BEP 15, 41). Integers are big-endian."""
 
-from __future__ import annotations
-
 import ipaddress
 import struct
 import zlib
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from forebay.announcer.announce import Event
+from forebay.announcer.announce import Announce, Event
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.forwarding.interval import announce_interval
-from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure, UpstreamResponse
+from forebay.announcer.forwarding.outcome import FailureCause, Outcome, UpstreamFailure, UpstreamResponse
 from forebay.announcer.upstream.compact_peers import from_compact
 from forebay.announcer.upstream.http_request import UNKNOWN_LEFT
 from forebay.announcer.upstream.response_parser import printable
 from forebay.announcer.wire.udp_packet import VIA_PREFIX
-
-if TYPE_CHECKING:
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.outcome import Outcome
 
 CONNECT, ANNOUNCE, ERROR = 0, 1, 3
 """The action codes of BEP 15."""

@@ -1,30 +1,22 @@
 """Sends announces to UDP trackers, with retransmission (BEP 15) and URL options (BEP 41)."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import math
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from forebay.announcer.forwarding.outcome import FailureCause, UpstreamFailure
+from forebay.announcer.announce import Announce
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
+from forebay.announcer.forwarding.outcome import FailureCause, Outcome, UpstreamFailure
 from forebay.announcer.upstream.connection_errors import connection_failure
 from forebay.announcer.upstream.dns_cache import DnsCache
 from forebay.announcer.upstream.udp_channel import CONNECTION_ID_TTL, TrackerError, UdpChannel
 from forebay.announcer.upstream.udp_messages import ANNOUNCE, announce_request, read_announce_response, read_error
-from forebay.runtime.network.happy_eyeballs import demote, race_addresses
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Callable
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.outcome import Outcome
-    from forebay.common.clock import Clock
-    from forebay.runtime.network.happy_eyeballs import AddressInfo
+from forebay.common.clock import Clock
+from forebay.runtime.network.happy_eyeballs import AddressInfo, demote, race_addresses
 
 RETRANSMIT_TIMEOUT = 15.0
 """Seconds before the first retransmission. The timeout doubles each time."""

@@ -3,25 +3,18 @@
 Failure messages are shown to people who must not learn the passkey that a tracker's URL may contain.
 """
 
-from __future__ import annotations
-
 import re
+import ssl
+from collections.abc import Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from forebay.announcer.forwarding.outcome import UpstreamFailure
+from forebay.announcer.announce import Announce
+from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
+from forebay.announcer.forwarding.outcome import Outcome, UpstreamFailure
 from forebay.announcer.upstream.http_upstream import HttpUpstream
 from forebay.announcer.upstream.udp_upstream import UdpUpstream
-
-if TYPE_CHECKING:
-    import ssl
-    from collections.abc import Iterator
-
-    from forebay.announcer.announce import Announce
-    from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
-    from forebay.announcer.forwarding.outcome import Outcome
-    from forebay.common.clock import Clock
+from forebay.common.clock import Clock
 
 HIDDEN = "…"
 MIN_KEY_LENGTH = 6

@@ -4,20 +4,15 @@ This is implemented here instead of with a library because responses come from u
 decoder must limit nesting depth, yet accept trailing bytes and unsorted keys.
 """
 
-from __future__ import annotations
-
 import re
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import count
-from typing import TYPE_CHECKING
 
 from forebay.announcer.errors import BencodeError
 
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
-
-    Value = int | bytes | list["Value"] | dict[bytes, "Value"]
-    """A decoded value."""
-    Encodable = int | bytes | Sequence["Encodable"] | Mapping[bytes, "Encodable"]
+type Value = int | bytes | list[Value] | dict[bytes, Value]
+"""A decoded value."""
+type Encodable = int | bytes | Sequence[Encodable] | Mapping[bytes, Encodable]
 
 MAX_DEPTH = 32
 """Maximum nesting of lists and dictionaries. Tracker responses need four levels."""

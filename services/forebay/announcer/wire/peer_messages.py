@@ -4,16 +4,11 @@ Peers make up most of a response. Creating a protobuf message object for each wo
 writing its bytes.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from ipaddress import IPv6Address
 from socket import AF_INET6, inet_ntop
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from forebay.announcer.swarms.swarm_stats import PeerInfo
+from forebay.announcer.swarms.swarm_stats import PeerInfo
 
 # The tags of `AnnounceAnswer.peers` and of the fields of `Peer`.
 _PEERS = b"\x42"

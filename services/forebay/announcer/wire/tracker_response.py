@@ -1,21 +1,14 @@
 """Encodes the bencoded bodies of HTTP tracker responses, with sorted keys (BEP 3, 7, 21, 23, 24, 31, 48)."""
 
-from __future__ import annotations
-
 import math
+from collections.abc import Iterable
 from socket import AF_INET, AF_INET6, inet_ntop
-from typing import TYPE_CHECKING
 
-from forebay.announcer.wire.bencode import encode
+from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
+from forebay.announcer.wire.bencode import Encodable, encode
 
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from forebay.announcer.swarms.swarm_stats import PeerInfo, SwarmStats
-    from forebay.announcer.wire.bencode import Encodable
-
-    Sizes = tuple[int, int, int]
-    """A swarm's numbers of seeders, completed downloads and leechers, in that order."""
+type Sizes = tuple[int, int, int]
+"""A swarm's numbers of seeders, completed downloads and leechers, in that order."""
 
 
 class AnnounceEncoder:

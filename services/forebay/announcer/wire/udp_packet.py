@@ -1,19 +1,13 @@
 """Decodes UDP tracker requests and encodes the responses (BEP 15, 41). Integers are big-endian."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from struct import Struct
-from typing import TYPE_CHECKING
 
 from forebay.announcer.announce import MAX_VIA_BYTES, STOPPED, Announce, Event
 from forebay.announcer.errors import RequestError
+from forebay.announcer.swarms.swarm_stats import SwarmStats
 from forebay.announcer.wire.http_query import MAX_SCRAPE_HASHES, UNKNOWN_LEFT
 from forebay.announcer.wire.tracker_response import minutes
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from forebay.announcer.swarms.swarm_stats import SwarmStats
 
 CONNECT, ANNOUNCE, SCRAPE, ERROR = range(4)
 """The action codes of BEP 15."""

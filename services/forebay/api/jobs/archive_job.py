@@ -93,7 +93,7 @@ _FORMATS: dict[Kind, Callable[[Any], object]] = {
 
 def archive_metrics[LabelValues: tuple[str, ...]](
     prefix: str, labels: Sequence[str], archives: Mapping[LabelValues, ArchiveProgress]
-) -> Iterator["Metric"]:
+) -> Iterator[Metric]:
     """Yield the Prometheus metrics of archive jobs.
 
     `archives` maps each job's label values, in the order of `labels`, to its progress.

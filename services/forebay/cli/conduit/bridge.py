@@ -60,7 +60,7 @@ async def run_bridge(options: BridgeOptions) -> None:
     log.info("bridge stopped", **asdict(bridge.counters))
 
 
-def build_bridge(options: BridgeOptions) -> "Bridge":
+def build_bridge(options: BridgeOptions) -> Bridge:
     """Create the bridge. Raises `InputError`, `BridgeSettingError`."""
     from forebay.client.bridge import Bridge, BridgeSettings, ZenohSettings
 

@@ -159,7 +159,7 @@ def up(
     run_up(config, UpOptions(offer, until_delivered, deadline, output, pace, compact, address))
 
 
-def _console_address(text: str | None, broker: "DefaultBroker | None", insecure: bool) -> "Address":
+def _console_address(text: str | None, broker: DefaultBroker | None, insecure: bool) -> Address:
     """Return the web console's listen address.
 
     By default it uses the same host as the default broker (`--listen`), because the console's access token protects it
@@ -260,7 +260,7 @@ _add("Shovel", "archive", uses_redis=False)
 
 
 def _serve(
-    kind: "ServiceKind", hosting: "HostOptions", files: list[Path] | None, config: Path | None, name: str, redis: str
+    kind: ServiceKind, hosting: HostOptions, files: list[Path] | None, config: Path | None, name: str, redis: str
 ) -> None:
     if files and not config:
         from forebay.cli.hosting.serve import run_serve

@@ -16,11 +16,11 @@ from forebay.common.network.address import Address, parse_address
 from forebay.console.server import ConsoleServer
 from forebay.console.source import ConsoleError, Endpoint, Ref, Resource
 from forebay.hosting.host_options import HostOptions
+from forebay.hosting.service_group import ServiceGroup
+from forebay.hosting.spill_compactions import LocalCompactions
 
 if TYPE_CHECKING:
     from forebay.hosting.archives import LocalArchives
-    from forebay.hosting.service_group import ServiceGroup
-    from forebay.hosting.spill_compactions import LocalCompactions
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -35,9 +35,7 @@ class LocalSource:
 
     interval = 2.0
 
-    def __init__(
-        self, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
-    ) -> None:
+    def __init__(self, group: ServiceGroup, hosting: HostOptions, *runners: LocalArchives | LocalCompactions) -> None:
         self.title = f"forebay up · {hosting.data}"
         self._group = group
         self._hosting = hosting
@@ -95,7 +93,7 @@ def _specs_of(service: Ref, manifests: Sequence[dict[str, Any]]) -> Iterator[tup
 
 @asynccontextmanager
 async def open_console(
-    address: Address | None, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
+    address: Address | None, group: ServiceGroup, hosting: HostOptions, *runners: LocalArchives | LocalCompactions
 ) -> AsyncIterator[str]:
     """Run the web console for the duration of the `async with` block, and yield its URL.
 

@@ -58,7 +58,7 @@ def chosen_host(address: str) -> str:
     return parse_destination(address, has_tls=True, virtual_host=option).virtual_host or DEFAULT_HOST
 
 
-def connect(address: str, tls: Path | None, **options: Any) -> "Store":
+def connect(address: str, tls: Path | None, **options: Any) -> Store:
     """Create a Store client with the login and virtual host from the command line or the environment.
 
     The arguments are those of `Store.connect`.

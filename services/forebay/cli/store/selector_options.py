@@ -64,7 +64,7 @@ def read_selector(
     headers: list[str] | None,
     reason: Reason | None,
     error: str | None,
-) -> "Selector | None":
+) -> Selector | None:
     """Return the selector of the options, or None if none was given. Raises `InputError`."""
     if not (ids or positions or headers or reason) and routing_key is None and error is None:
         return None

@@ -1,34 +1,27 @@
 """Forwards samples between a conduit node and a zenoh session."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from hashlib import blake2b
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 import zenoh
 
 from forebay.client.bridge.key_mapper import KeyMapper
+from forebay.client.bridge.settings import BridgeSettings, ZenohSettings
 from forebay.client.bridge.zenoh_session import ZenohSession
-from forebay.client.conduit import Node, Subscription
+from forebay.client.conduit import ConduitNodeSettings, Delivery, DeliveryLoss, Node, Subscription
 from forebay.common.cancellation import clean_up
 from forebay.common.ending import hand_over
 from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.errors import SampleTooLargeError, WindowFullError
 from forebay.protocols.conduit.uri.pattern import Pattern
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.client.bridge.settings import BridgeSettings, ZenohSettings
-    from forebay.client.conduit import ConduitNodeSettings, Delivery, DeliveryLoss
-
-    KeyConverter = Callable[[str], str | None]
+type KeyConverter = Callable[[str], str | None]
 
 NETWORK_TAG_BYTES = 8
 RANDOM_ID_BYTES = 8

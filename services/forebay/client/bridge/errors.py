@@ -1,7 +1,5 @@
 """Errors raised by the conduit-to-zenoh bridge, in addition to those of an embedded node."""
 
-from __future__ import annotations
-
 from forebay.common.errors import ForebayError
 
 

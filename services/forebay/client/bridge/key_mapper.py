@@ -1,7 +1,5 @@
 """Maps conduit URIs to zenoh keys and back: `/plant/oven-1` is `plant/oven-1`, after an optional prefix."""
 
-from __future__ import annotations
-
 import re
 
 from forebay.protocols.conduit.uri.syntax import is_pattern, uri_error

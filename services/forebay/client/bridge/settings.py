@@ -1,19 +1,14 @@
 """Settings of the conduit-to-zenoh bridge: the URI patterns that it forwards, and its zenoh session."""
 
-from __future__ import annotations
-
 import re
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import combinations
-from typing import TYPE_CHECKING
+from pathlib import Path
 
 from forebay.client.bridge.errors import BridgeSettingError
 from forebay.protocols.conduit.uri.pattern import Pattern
 from forebay.protocols.conduit.uri.syntax import uri_error
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-    from pathlib import Path
 
 EVERYTHING = ("/**",)
 _PREFIX = re.compile(r"[^/*$?#]+(/[^/*$?#]+)*")

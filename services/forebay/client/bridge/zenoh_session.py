@@ -1,29 +1,23 @@
 """The zenoh side of the conduit-to-zenoh bridge: a session that is opened with retries and read on worker threads."""
 
-from __future__ import annotations
-
 import asyncio
 import json
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from random import Random
-from typing import TYPE_CHECKING
 
 import zenoh
 from zenoh.handlers import FifoChannel
 
 from forebay.client.bridge.errors import BridgeSettingError
+from forebay.client.bridge.settings import ZenohSettings
 from forebay.common.backoff import Backoff, BackoffSettings
 from forebay.common.cancellation import detach, undo_if_cancelled
 from forebay.common.clock import SystemClock
 from forebay.common.library_log import LibraryLogger
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-
-    from forebay.client.bridge.settings import ZenohSettings
-
-    SampleHandler = Callable[[Sequence[zenoh.Sample]], Awaitable[None]]
-    """An async callback that processes a batch of zenoh samples in order. It waits if it has no room for them."""
+type SampleHandler = Callable[[Sequence[zenoh.Sample]], Awaitable[None]]
+"""An async callback that processes a batch of zenoh samples in order. It waits if it has no room for them."""
 
 MAX_BATCH = 256
 """Maximum samples per handler call."""

@@ -1,18 +1,13 @@
 """Runs the callbacks of an embedded node's subscriptions, and lets them finish when the node closes."""
 
-from __future__ import annotations
-
 import asyncio
 from inspect import iscoroutinefunction
-from typing import TYPE_CHECKING
 
+from forebay.client.conduit.subscription import Callback, Subscription
 from forebay.common.callbacks import awaited, is_own_cancellation
 from forebay.common.ending import log_unfinished
 from forebay.common.library_log import LibraryLogger
-
-if TYPE_CHECKING:
-    from forebay.client.conduit.subscription import Callback, Subscription
-    from forebay.protocols.conduit.subscribers import Delivery
+from forebay.protocols.conduit.subscribers import Delivery
 
 log = LibraryLogger(__name__)
 

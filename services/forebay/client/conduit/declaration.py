@@ -3,12 +3,7 @@
 Examples are a resource (a URI with a numeric ID) and a liveliness token.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from collections.abc import Callable
 
 
 class Declaration:

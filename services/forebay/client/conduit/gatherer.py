@@ -1,18 +1,12 @@
 """Combines a publisher's consecutive small writes into one write to the protocol engine."""
 
-from __future__ import annotations
-
 import asyncio
+from collections.abc import Sequence
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.reliability.settings import HEADER_BYTES
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 MAX_SECONDS = 0.001
 """Time limit in seconds for combining a publisher's small writes into one.

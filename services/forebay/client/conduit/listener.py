@@ -1,26 +1,19 @@
 """Forwards the protocol engine's callbacks to the publishers and event handlers of an embedded node."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
 from forebay.client.conduit.event_callbacks import EventCallbacks
+from forebay.client.conduit.publisher import Publisher
 from forebay.common.library_log import LibraryLogger
-from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind
+from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind
 from forebay.protocols.conduit.listener import Listener
+from forebay.protocols.conduit.reliability.discards import Discard
+from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
+from forebay.protocols.conduit.session.events import PeerEvent
+from forebay.protocols.conduit.session.problems import PeerProblem
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.protocols.conduit.unmatched import DISCARD_REMEDY, DISCARDED, ThrottledWarning
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.client.conduit.publisher import Publisher
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
-    from forebay.protocols.conduit.reliability.discards import Discard
-    from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
-    from forebay.protocols.conduit.session.events import PeerEvent
-    from forebay.protocols.conduit.session.problems import PeerProblem
 
 log = LibraryLogger(__name__)
 

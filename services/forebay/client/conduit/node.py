@@ -1,15 +1,15 @@
 """The embedded node: publish and subscribe directly over UDP or TCP from an asyncio program."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import timedelta
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Any, Self
+from types import TracebackType
+from typing import Any, Self
 from weakref import WeakKeyDictionary
 
 from forebay.client.conduit.callbacks import Callbacks
@@ -18,40 +18,32 @@ from forebay.client.conduit.errors import NodeClosedError, ResourceRefusedError
 from forebay.client.conduit.gatherer import Gatherer
 from forebay.client.conduit.listener import NodeListener
 from forebay.client.conduit.publisher import Publisher
-from forebay.client.conduit.subscription import Subscription
+from forebay.client.conduit.settings import ConduitNodeSettings
+from forebay.client.conduit.subscription import Callback, Subscription
 from forebay.common.callbacks import awaited, needs_await
 from forebay.common.cancellation import clean_up
 from forebay.common.ending import is_successful, until
 from forebay.common.misuse import MisuseError
+from forebay.protocols.conduit.audience import Audience
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
 from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
+from forebay.protocols.conduit.declarations.events import DeclarationEvent
 from forebay.protocols.conduit.errors import SamplesLostError, UnknownPublisherError
-from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.participant import Participant
+from forebay.protocols.conduit.reliability.publisher import Congestion, Write
+from forebay.protocols.conduit.reliability.publisher import Publisher as PublisherState
 from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
+from forebay.protocols.conduit.session.events import PeerEvent
 from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.settings import NodeSettings
+from forebay.protocols.conduit.subscribers import Delivery
 from forebay.protocols.conduit.transport.discovery import Discovery
 from forebay.protocols.conduit.transport.incarnation_counter import INCARNATIONS
 from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
-from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-    from types import TracebackType
-
-    from forebay.client.conduit.settings import ConduitNodeSettings
-    from forebay.client.conduit.subscription import Callback
-    from forebay.protocols.conduit.audience import Audience
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
-    from forebay.protocols.conduit.participant import Participant
-    from forebay.protocols.conduit.reliability.publisher import Publisher as PublisherState
-    from forebay.protocols.conduit.reliability.publisher import Write
-    from forebay.protocols.conduit.session.events import PeerEvent
-    from forebay.protocols.conduit.subscribers import Delivery
-    from forebay.protocols.conduit.wire.properties import Durability
+from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS, Durability
 
 OFFERED = (
     Extra.QUERIES

@@ -1,21 +1,16 @@
 """The subscription of an embedded node: a bounded queue of deliveries, read by iteration or by a callback."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING, Self
+from typing import Self
 from weakref import finalize
 
 from forebay.common.library_log import LibraryLogger
+from forebay.protocols.conduit.subscribers import Delivery
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.protocols.conduit.unmatched import UNREAD, UNREAD_REMEDY
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.subscribers import Delivery
-
 
 Callback = Callable[["Delivery"], object]
 """An application's function that receives the deliveries of a subscription.

@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing, nullcontext
 from types import TracebackType
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import Any, NamedTuple, Self
 
 from grpc.aio import AioRpcError
 
@@ -30,8 +30,6 @@ from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.common.grpc.status import from_rpc_error
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-
-T = TypeVar("T")
 
 
 class DurableDelivery(NamedTuple):
@@ -221,7 +219,7 @@ class Consumer:
         if not self._open:
             raise ClosedError("the consumer is not open: use it within `async with`")
 
-    async def _retry(self, operation: str, call: Callable[[], Awaitable[T]]) -> T:
+    async def _retry[T](self, operation: str, call: Callable[[], Awaitable[T]]) -> T:
         retry = None
         while True:
             channel = channel_of(self._stub)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from math import inf
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any
 
 from grpc import StatusCode
 from grpc.aio import AioRpcError
@@ -26,7 +26,6 @@ from forebay.protocols.store.referrals import ABOUT_POD, EPOCH, ITSELF, MIRRORS,
 
 Stream = Callable[[StoreServiceStub], Awaitable[None]]
 """A coroutine function that opens a Publish or Consume gRPC stream on a Store stub, and runs it to its end."""
-R = TypeVar("R")
 
 STREAMING_METHODS = ("Publish", "Consume", "Trace")
 DESCRIPTION_SECONDS = 1.0
@@ -101,7 +100,7 @@ class CallGuard:
             self._update_watches()
             await stream(stub)
 
-    async def run_call(
+    async def run_call[R](
         self, call: Callable[[StoreServiceStub], Awaitable[R]], stub: StoreServiceStub, *, is_repeatable: bool
     ) -> R:
         """Make a unary gRPC call to the Store.

@@ -4,10 +4,7 @@ import os
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import ContextVar
-from typing import Any, ParamSpec, TypeVar
-
-P = ParamSpec("P")
-T = TypeVar("T")
+from typing import Any
 
 JOB_CALLS: ContextVar[set[Future[Any]]] = ContextVar("job_calls")
 """The unfinished executor calls of the current job. The tasks that its handler starts inherit the set."""
@@ -20,7 +17,7 @@ class JobExecutor(ThreadPoolExecutor):
         """Create a pool of asyncio's default size, plus `spare_threads` for calls that hang."""
         super().__init__(min(32, (os.cpu_count() or 1) + 4) + spare_threads, thread_name_prefix="asyncio")
 
-    def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
         """Schedule a call, and record it until it ends."""
         future = super().submit(fn, *args, **kwargs)
         if (calls := JOB_CALLS.get(None)) is not None:

@@ -4,15 +4,13 @@ import asyncio
 import inspect
 from collections import deque
 from collections.abc import Callable
+from concurrent.futures import Future
 from contextvars import copy_context
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from forebay.client.store.delivery import Delivery
 from forebay.common.callbacks import is_unstarted_generator
-
-if TYPE_CHECKING:
-    from concurrent.futures import Future
 
 SERIES_SECONDS = 0.005
 """Seconds for which a worker's handler thread may process one message after another on its own.

@@ -12,7 +12,7 @@ from grpc.aio import AioRpcError
 
 from forebay.client.errors import ClosedError
 from forebay.client.running_loop import abandon, is_on_running_loop
-from forebay.client.store.call_guard import CallGuard, R, Stream
+from forebay.client.store.call_guard import CallGuard, Stream
 from forebay.client.store.direct_link import DirectLink
 from forebay.common.errors import ForebayError
 from forebay.common.grpc import cancellation
@@ -118,7 +118,7 @@ class PrimaryRoute:
             endpoint = self.endpoint()
         return await self._guard.run(stream, endpoint.stub)
 
-    def run_call(
+    def run_call[R](
         self, call: Callable[[StoreServiceStub], Awaitable[R]], endpoint: Endpoint, *, is_repeatable: bool
     ) -> Awaitable[R]:
         """Make a unary gRPC call to the Store pod at `endpoint`.

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import CancelledError
 from functools import partial
 from types import TracebackType
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 from forebay.client.channels import parse_target
 from forebay.client.errors import ClientError, ClosedError
@@ -24,8 +24,6 @@ from forebay.common.closing import Closing
 from forebay.common.ending import is_successful
 from forebay.common.errors import DeadlineExceededError
 from forebay.common.grpc.process_checks import check_native_threads, check_not_forked
-
-T = TypeVar("T")
 
 DEFAULT_TIMEOUT = 30.0
 TIMEOUT_REMEDY = "check that the service is running, or raise the client's timeout"
@@ -81,7 +79,7 @@ class BackgroundLoop:
             raise ClientError("a blocking client was called from its own event loop: use the asyncio client here")
         return loop
 
-    def run(self, call: Callable[[], Awaitable[T]], timeout: float | None, context: Callable[[], str] = str) -> T:
+    def run[T](self, call: Callable[[], Awaitable[T]], timeout: float | None, context: Callable[[], str] = str) -> T:
         """Run `call()` on the background event loop, block until it finishes, and return its result.
 
         Raises `DeadlineExceededError` after `timeout` seconds. The function `context` provides text for that error's
@@ -192,10 +190,10 @@ class SyncClient[C: Closing](ABC):
         The client stays open.
         """
 
-    def _call(self, call: Callable[[C], Awaitable[T]]) -> T:
+    def _call[T](self, call: Callable[[C], Awaitable[T]]) -> T:
         return self._run(lambda: call(self._connected()))
 
-    def _run(self, call: Callable[[], Awaitable[T]]) -> T:
+    def _run[T](self, call: Callable[[], Awaitable[T]]) -> T:
         return LOOP.run(call, self._timeout, self._describe_timeout)
 
     def _describe_timeout(self) -> str:
@@ -218,7 +216,7 @@ class SyncClient[C: Closing](ABC):
             self._client = self._connect()
         return self._client
 
-    def _iterate(self, start: Callable[[C], AsyncIterator[T]]) -> Iterator[T]:
+    def _iterate[T](self, start: Callable[[C], AsyncIterator[T]]) -> Iterator[T]:
         """Turn an async iterator of the asyncio client into a blocking one, fetching `PAGE_ITEMS` items per call."""
         items: AsyncIterator[T] | None = None
 

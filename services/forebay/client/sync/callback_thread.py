@@ -7,10 +7,7 @@ from concurrent.futures import Executor, Future
 from contextvars import copy_context
 from functools import partial
 from queue import SimpleQueue
-from typing import Any, ParamSpec, TypeVar
-
-T = TypeVar("T")
-P = ParamSpec("P")
+from typing import Any
 
 _Call = tuple[Callable[[], Any], Future[Any]]
 
@@ -32,13 +29,13 @@ class CallbackThread(Executor):
     def __del__(self) -> None:
         self.shutdown()
 
-    def submit(self, function: Callable[P, T], /, *arguments: P.args, **options: P.kwargs) -> Future[T]:
+    def submit[**P, T](self, function: Callable[P, T], /, *arguments: P.args, **options: P.kwargs) -> Future[T]:
         """Queue a call, and return the future of its result."""
         outcome: Future[T] = Future()
         self._calls.put((partial(function, *arguments, **options), outcome))
         return outcome
 
-    async def run(self, call: Callable[[], T]) -> T:
+    async def run[T](self, call: Callable[[], T]) -> T:
         """Run `call` in this thread with the caller's context, and await its result."""
         return await asyncio.wrap_future(self.submit(copy_context().run, call))
 

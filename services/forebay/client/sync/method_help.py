@@ -7,9 +7,7 @@ import inspect
 import re
 from collections.abc import Callable
 from functools import update_wrapper
-from typing import Any, TypeVar
-
-F = TypeVar("F", bound=Callable[..., Any])
+from typing import Any
 
 _SECTION = re.compile(r"^(Args|Returns|Yields|Raises):(?:\n .*)+", re.MULTILINE)
 
@@ -28,7 +26,7 @@ def describe[F: Callable[..., Any]](call: F, method: Callable[..., Any], doc: st
     return documented_like(method)(call)
 
 
-def documented_like(method: Callable[..., Any]) -> Callable[[F], F]:
+def documented_like[F: Callable[..., Any]](method: Callable[..., Any]) -> Callable[[F], F]:
     """Return a decorator that completes a docstring with the sections of `method` that it lacks, such as `Args`."""
 
     def complete(call: F) -> F:

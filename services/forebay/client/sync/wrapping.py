@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from functools import partial, wraps
 from types import GenericAlias
-from typing import Any, Concatenate, Self, TypeVar, get_args
+from typing import Any, Concatenate, Self, get_args
 
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import is_async
@@ -14,8 +14,6 @@ from forebay.client.sync.background import LOOP, SyncClient
 from forebay.client.sync.method_help import describe
 from forebay.common.arguments import Seconds, as_seconds
 from forebay.common.cancellation import detach
-
-T = TypeVar("T")
 
 
 class SyncHandle[A](ABC):
@@ -39,7 +37,7 @@ class SyncHandle[A](ABC):
     def close(self) -> None:
         """Close this handle, and free the resources that the service has allocated for it."""
 
-    def _call(self, call: Callable[[A], Awaitable[T]]) -> T:
+    def _call[T](self, call: Callable[[A], Awaitable[T]]) -> T:
         return self._client._run(lambda: call(self._target))
 
 

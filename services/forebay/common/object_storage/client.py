@@ -49,7 +49,7 @@ def open_bucket(
         return _open_cloud(access, retries, request_bytes)
     from obstore.store import S3Store  # executors import this module, and need not have it
 
-    def credentials() -> "S3Credential":
+    def credentials() -> S3Credential:
         keys = access.current()
         return {
             "access_key_id": keys.access_key,
@@ -105,7 +105,7 @@ def request_seconds(request_bytes: int) -> float:
     return TIMEOUT + request_bytes // MIN_BYTES_PER_SECOND
 
 
-def _client_options(url: str, request_bytes: int) -> "ClientConfig":
+def _client_options(url: str, request_bytes: int) -> ClientConfig:
     return {
         "allow_http": url.startswith("http:"),
         "connect_timeout": timedelta(seconds=TIMEOUT),
@@ -116,7 +116,7 @@ def _client_options(url: str, request_bytes: int) -> "ClientConfig":
     }
 
 
-def _retry_config(retries: int) -> "RetryConfig":
+def _retry_config(retries: int) -> RetryConfig:
     delays = [timedelta(seconds=delay) for delay in RETRY_DELAYS[: max(retries, 1)]]
     return {
         "max_retries": retries,

@@ -28,7 +28,7 @@ def part_size(expected_bytes: int) -> int:
 class Upload:
     """A multipart upload, which sends one part while it collects the next. All methods raise `OSError`."""
 
-    def __init__(self, store: "Bucket", key: str, part_bytes: int, bucket_uri: str) -> None:
+    def __init__(self, store: Bucket, key: str, part_bytes: int, bucket_uri: str) -> None:
         from obstore import open_writer
 
         self.size = 0
@@ -59,7 +59,7 @@ class Upload:
                 self._writer.__exit__(OSError, OSError(), None)  # obstore aborts only at the end of a failed block
 
 
-def open_object(store: "Bucket", key: str, size: int, bucket_uri: str) -> io.BufferedReader:
+def open_object(store: Bucket, key: str, size: int, bucket_uri: str) -> io.BufferedReader:
     """Return a file that downloads an object of a known size as it is read. Reading raises `OSError`."""
     return io.BufferedReader(RangeReader(store, key, size, bucket_uri), MIN_PART_BYTES)
 
@@ -67,7 +67,7 @@ def open_object(store: "Bucket", key: str, size: int, bucket_uri: str) -> io.Buf
 class RangeReader(io.RawIOBase):
     """A seekable, read-only file for an object in a bucket. Each read downloads its bytes with one range request."""
 
-    def __init__(self, store: "Bucket", key: str, size: int, bucket_uri: str) -> None:
+    def __init__(self, store: Bucket, key: str, size: int, bucket_uri: str) -> None:
         self._store = store
         self._key = key
         self._action = f"read {bucket_uri}/{key}"
@@ -87,7 +87,7 @@ class RangeReader(io.RawIOBase):
         self._offset = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._offset, io.SEEK_END: self._size}[whence]
         return self._offset
 
-    def readinto(self, buffer: "WriteableBuffer") -> int:
+    def readinto(self, buffer: WriteableBuffer) -> int:
         """Fill a buffer, unless the object ends first. Raises `OSError`."""
         view = memoryview(buffer)
         if count := min(len(view), max(self._size - self._offset, 0)):

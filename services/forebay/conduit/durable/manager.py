@@ -1,43 +1,34 @@
 """Owns a node's durable subscriptions and the writer of its retained samples."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from contextvars import copy_context
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.common.errors import AlreadyExistsError, ResourceExhaustedError, UnavailableError
 from forebay.conduit.durable.block_cache import BlockCache
-from forebay.conduit.durable.formats import SubscriptionId, retained_owner
-from forebay.conduit.durable.recovery import recover
+from forebay.conduit.durable.formats import SubscriptionId, SubscriptionState, retained_owner
+from forebay.conduit.durable.recovery import Recovered, recover
 from forebay.conduit.durable.retained_writer import RetainedWriter
 from forebay.conduit.durable.subscription import DurableSubscription, no_such_subscription
+from forebay.conduit.durable.table_writer import TableWriter
 from forebay.conduit.errors import RETRY_SECONDS
+from forebay.conduit.losses import LossReport
+from forebay.protocols.conduit.declarations.events import DeclarationEvent
 from forebay.protocols.conduit.errors import ConduitError
 from forebay.protocols.conduit.reliability.waiters import Waiters
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.uri.syntax import check_uri
-from forebay.spill import SpillError
+from forebay.runtime.tasks import Supervisor
+from forebay.spill import Spill, SpillError
 from forebay.spill.pump import RETRY_DELAY, SHUTDOWN_TIMEOUT
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from forebay.common.clock import Clock
-    from forebay.conduit.durable.formats import SubscriptionState
-    from forebay.conduit.durable.recovery import Recovered
-    from forebay.conduit.durable.table_writer import TableWriter
-    from forebay.conduit.losses import LossReport
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
-    from forebay.runtime.tasks import Supervisor
-    from forebay.spill import Spill
 
 INCARNATION_BYTES = 8
 REDECLARE_DELAY = 5.0

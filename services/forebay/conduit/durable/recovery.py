@@ -3,16 +3,11 @@
 The search includes data that was stored while the node's ConduitNode resource had a different Kubernetes UID.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.conduit.durable.formats import SubscriptionId, decode_delivery, retained_owner
-from forebay.spill import SpillAnswerError
-
-if TYPE_CHECKING:
-    from forebay.pb.conduit.v1 import conduit_pb2 as pb
-    from forebay.spill import Spill
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.spill import Spill, SpillAnswerError
 
 
 class Recovered(NamedTuple):

@@ -1,19 +1,12 @@
 """Copies the retained samples of persistent resources to Redis, one row per resource."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from forebay.common.clock import Clock
 from forebay.conduit.durable.formats import encode_delivery
 from forebay.conduit.durable.table_writer import TableWriter
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
-from forebay.spill import Row
+from forebay.protocols.conduit.declarations.sample_history import RetainedSamples
+from forebay.spill import RedisTable, Row
 from forebay.spill.batch_rows import UNORDERED
-
-if TYPE_CHECKING:
-    from forebay.common.clock import Clock
-    from forebay.protocols.conduit.declarations.sample_history import RetainedSamples
-    from forebay.spill import RedisTable
 
 BATCH_BYTES = 4 << 20
 """Approximate maximum size of one write."""

@@ -1,21 +1,16 @@
 """The background loop that writes the changes of some in-memory state to its table in Redis."""
 
-from __future__ import annotations
-
 import asyncio
 from abc import ABC, abstractmethod
 from contextlib import suppress
-from typing import TYPE_CHECKING, NoReturn
+from typing import NoReturn
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.protocols.conduit.transport.notifier import Notifier
-from forebay.spill import SpillError, SpillFullError
+from forebay.spill import RedisTable, SpillError, SpillFullError
 from forebay.spill.pump import RETRY_DELAY
-
-if TYPE_CHECKING:
-    from forebay.common.clock import Clock
-    from forebay.spill import RedisTable
 
 log = structlog.stdlib.get_logger(__name__)
 

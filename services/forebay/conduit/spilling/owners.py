@@ -4,8 +4,6 @@ A name includes the publisher's options. After a restart, the node reads them fr
 and send the remaining samples.
 """
 
-from __future__ import annotations
-
 import secrets
 from dataclasses import dataclass, replace
 

@@ -12,28 +12,23 @@ Redis if it can be sent before it is stored.
 - While Redis is unusable, the write buffer accepts samples only when it is empty, so the publisher has to wait.
 """
 
-from __future__ import annotations
-
 import time
 from collections import deque
+from collections.abc import Callable, Sequence
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from forebay.conduit.streams.sample_counters import SampleCounters
+from forebay.protocols.conduit.declarations.routing_table import SampleTargets
 from forebay.protocols.conduit.errors import UnknownPublisherError
+from forebay.protocols.conduit.reliability.publisher import PublisherSettings
+from forebay.protocols.conduit.reliability.publisher_route import Receipt
 from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.subscribers import may_overflow
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.transport.notifier import Notifier
+from forebay.spill import Spool
 from forebay.spill.errors import SpillFullError
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.conduit.streams.sample_counters import SampleCounters
-    from forebay.protocols.conduit.declarations.routing_table import SampleTargets
-    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
-    from forebay.protocols.conduit.reliability.publisher_route import Receipt
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
-    from forebay.spill import Spool
 
 BATCH = 256
 """Maximum samples per write, read or send."""

@@ -1,23 +1,16 @@
 """Owns a node's spill queues, moves their samples to and from Redis, and recovers the queues of earlier processes."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Collection
 
 import structlog
 
+from forebay.common.clock import Clock
 from forebay.conduit.spilling.owners import SpoolOwner, parse_owner
-from forebay.conduit.spilling.publisher_spill_queue import PublisherSpillQueue
+from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle, PublisherSpillQueue
 from forebay.protocols.conduit.errors import ConduitError
+from forebay.spill import Spill
 from forebay.spill.pump import SpillPump
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
-
-    from forebay.common.clock import Clock
-    from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle
-    from forebay.spill import Spill
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -1,28 +1,22 @@
 """The Answer stream: forwards the queries of peers to a client, and the client's replies to the peers."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable
 from contextlib import suppress
 from itertools import count
-from typing import TYPE_CHECKING
 
 from forebay.common.errors import NotFoundError
 from forebay.conduit.errors import stopping
 from forebay.conduit.streams.attachments import Quota
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.declarations.queries import IncomingQuery
 from forebay.protocols.conduit.errors import SampleTooLargeError, UnknownDeclarationError
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.runtime.grpc.response_size import (
     split,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterator, Iterable
-
-    from forebay.protocols.conduit.declarations.queries import IncomingQuery
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 MAX_OPEN_QUERIES = 1024
 """Maximum number of unanswered queries on one Answer stream. When another arrives, the oldest one fails."""

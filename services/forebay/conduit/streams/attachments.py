@@ -1,19 +1,14 @@
 """Tracks the gRPC clients that have a session with the node, and enforces quotas on their declarations."""
 
-from __future__ import annotations
-
 import secrets
 from collections import Counter, deque
+from collections.abc import Callable, Iterator
 from enum import Enum
 from itertools import count
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import Protocol
 
 from forebay.common.errors import NotFoundError, ResourceExhaustedError
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
+from forebay.protocols.conduit.declarations.events import DeclarationEvent
 
 TOKEN_BYTES = 16
 MAX_CLIENTS = 10_000
@@ -36,9 +31,6 @@ class Declared(Protocol):
 
     def forget(self) -> None:
         """Withdraw the declaration."""
-
-
-D = TypeVar("D", bound=Declared)
 
 
 class Attachment:
@@ -147,7 +139,7 @@ class Attachments:
             raise missing(number, "declaration")
         self._forget(client, number)
 
-    def get(self, client: Attachment, number: int, kind: type[D]) -> D:
+    def get[D: Declared](self, client: Attachment, number: int, kind: type[D]) -> D:
         """Return a client's declaration of the given type. Raises `NotFoundError`."""
         found = client.declared.get(number)
         if not isinstance(found, kind):

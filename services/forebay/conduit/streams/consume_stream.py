@@ -1,21 +1,15 @@
 """The Consume stream: sends a durable subscription's stored samples to a consumer, up to its prefetch limit."""
 
-from __future__ import annotations
-
 from collections import deque
-from typing import TYPE_CHECKING
+from collections.abc import AsyncGenerator
 
 from forebay.common.errors import FailedPreconditionError, UnavailableError
+from forebay.conduit.durable.subscription import DurableSubscription
 from forebay.conduit.errors import RETRY_SECONDS, stopping
 from forebay.conduit.streams.subscribe_stream import ENVELOPE_BYTES
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.grpc.response_size import batches, exceeds_receive_limit, receive_limit
 from forebay.spill import SpillAnswerError, SpillError
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from forebay.conduit.durable.subscription import DurableSubscription
 
 DEFAULT_PREFETCH = 4096
 MAX_PREFETCH = 65_536

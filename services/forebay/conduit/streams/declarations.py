@@ -1,22 +1,19 @@
 """What clients declare on a node: resources, URI selections, liveliness tokens and subscribers."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from forebay.conduit.streams.attachments import Quota
+from forebay.conduit.streams.subscriber_queue import SubscriberQueue
+from forebay.protocols.conduit.declarations.resource_definer import Definition
 from forebay.protocols.conduit.errors import UnknownDeclarationError
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from forebay.conduit.discards import DiscardReport
-    from forebay.conduit.streams.subscriber_queue import SubscriberQueue
-    from forebay.protocols.conduit.declarations.resource_definer import Definition
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 
 class Resource:

@@ -1,7 +1,5 @@
 """Outcomes of published batches, and their aggregation into responses."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from forebay.pb.conduit.v1 import conduit_pb2 as pb

@@ -1,21 +1,15 @@
 """The Publish stream: publishes a client's batches of samples with backpressure, and returns their outcomes."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import AsyncGenerator, AsyncIterator
 
 from forebay.common.cancellation import detach
 from forebay.conduit.errors import stopping, translate_errors
 from forebay.conduit.streams.outcomes import BatchOutcome, OutcomeBuffer
+from forebay.conduit.streams.publisher import Publisher
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.reliability.discards import Attempt
 from forebay.runtime.grpc.response_size import split
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, AsyncIterator
-
-    from forebay.conduit.streams.publisher import Publisher
 
 MAX_UNSENT_OUTCOMES = 4096
 """Number of unsent results at which the stream stops reading requests."""

@@ -1,30 +1,27 @@
 """A client's publisher: writes batches with backpressure and returns their outcomes."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
+from forebay.conduit.streams.sample_counters import SampleCounters
+from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
 from forebay.protocols.conduit.audience import NO_AUDIENCE, POLL_INTERVAL, UNRELIABLE
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
 from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.reliability.waiters import Obstacle
 from forebay.protocols.conduit.subscribers import DurableHandler
+from forebay.protocols.conduit.transport.discovery import Discovery
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.transport.watches import until_clear
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
-
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle, PublisherSpillQueue
-    from forebay.conduit.streams.sample_counters import SampleCounters
-    from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
-    from forebay.protocols.conduit.reliability.waiters import Obstacle
-    from forebay.protocols.conduit.transport.discovery import Discovery
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 MAX_SAMPLES = 65_536
 """Maximum samples per batch."""

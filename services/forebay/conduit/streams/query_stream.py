@@ -1,24 +1,18 @@
 """The Query stream: sends a query to the peers and streams their replies, with bounded buffering."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque
-from typing import TYPE_CHECKING
+from collections.abc import AsyncGenerator
 
 from forebay.common.errors import ResourceExhaustedError, invalid_field
 from forebay.conduit.errors import stopping
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.declarations.queries import QueryReply
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.runtime.grpc.response_size import (
     split,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from forebay.protocols.conduit.declarations.queries import QueryReply
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 DEADLINE = 10.0
 """Default deadline in seconds."""

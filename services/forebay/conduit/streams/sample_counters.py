@@ -1,7 +1,5 @@
 """Counters of the samples that clients have published and received since startup."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 

@@ -1,26 +1,20 @@
 """The Subscribe stream: sends a subscriber's queued samples in batches."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import AsyncGenerator
 
 from forebay.common.errors import NotFoundError, ResourceExhaustedError
 from forebay.conduit.discards import overflow_remedy
 from forebay.conduit.errors import stopping
+from forebay.conduit.streams.declarations import Subscriber
+from forebay.conduit.streams.sample_counters import SampleCounters
 from forebay.conduit.streams.subscriber_queue import Slow
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.subscribers import Delivery
 from forebay.runtime.grpc.response_size import (
     exceeds_receive_limit,
     receive_limit,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from forebay.conduit.streams.declarations import Subscriber
-    from forebay.conduit.streams.sample_counters import SampleCounters
-    from forebay.protocols.conduit.subscribers import Delivery
 
 BATCH = 32_768
 """The approximate maximum number of samples in one response.

@@ -1,22 +1,15 @@
 """The bounded queue of a subscriber's unread samples, and its overflow policies."""
 
-from __future__ import annotations
-
 import sys
 import time
 from bisect import bisect_left
 from collections import deque
+from collections.abc import Callable
 from enum import Enum
 from itertools import accumulate
 from math import inf
-from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.subscribers import BufferedHandler
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.subscribers import Delivery
+from forebay.protocols.conduit.subscribers import BufferedHandler, Delivery
 
 STALL_SECONDS = 30.0
 """Seconds for which a full queue may go unread under the policy `Slow.PACE`."""

@@ -7,7 +7,6 @@ both brokers hold.
 import asyncio
 import math
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from forebay.common.command_errors import UnreachableError
 from forebay.common.qualified_names import split
@@ -21,8 +20,6 @@ from forebay.migration.rabbitmq.provider import Provider
 from forebay.migration.rabbitmq.queue_mover import RETRY_SECONDS, QueueMover, Shared
 from forebay.migration.rabbitmq.survey import Survey
 from forebay.migration.rabbitmq.targets import Target, TargetQueue
-
-T = TypeVar("T")
 
 ROUNDS = 3
 """Maximum number of passes over the source queues in a migration without `--follow`.
@@ -295,7 +292,7 @@ class Migration:
     async def _list_target(self) -> None:
         self._target_queues = await self._target.queues()
 
-    async def _retrying(self, attempt: Callable[[], Awaitable[T]]) -> T | None:
+    async def _retrying[T](self, attempt: Callable[[], Awaitable[T]]) -> T | None:
         """Await `attempt()` and return its result, retrying for a limited time while a broker is down.
 
         Returns None if the migration is stopped first.

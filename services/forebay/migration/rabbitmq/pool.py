@@ -3,12 +3,10 @@
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Self, TypeVar
+from typing import Self
 
 from forebay.migration.rabbitmq.connection import HEARTBEAT_SECONDS, BrokerConnection
 from forebay.migration.rabbitmq.endpoint import Endpoint, Listener
-
-T = TypeVar("T")
 
 MAX_IDLE_CONNECTIONS = 32
 THREADS = 16
@@ -40,7 +38,7 @@ class ConnectionPool[C: BrokerConnection]:
         await self.close_all()
         self._threads.shutdown(wait=False)
 
-    async def run(self, function: Callable[..., T], *arguments: object) -> T:
+    async def run[T](self, function: Callable[..., T], *arguments: object) -> T:
         """Run a blocking function, such as a method of a connection, in one of the pool's threads."""
         return await asyncio.get_running_loop().run_in_executor(self._threads, function, *arguments)
 

@@ -19,7 +19,6 @@ RabbitMQ does not deduplicate resent messages, so the writer avoids attempts who
 import re
 from collections.abc import Callable, Collection, Container, Iterable, Iterator
 from contextlib import suppress
-from typing import TypeVar
 
 from forebay.common.command_errors import CliError, UnreachableError
 from forebay.common.errors import FailedPreconditionError
@@ -43,8 +42,6 @@ from forebay.migration.rabbitmq.survey import Survey
 from forebay.migration.rabbitmq.targets import TargetQueue
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.amqp_codec.properties import Properties, exchange_of
-
-T = TypeVar("T")
 
 STORE_ARGUMENTS = "x-forebay-"
 FULL = "the queue is full in RabbitMQ: consume there, or raise its limit"
@@ -139,7 +136,7 @@ class RabbitMqTarget:
         """Return a writer for RabbitMQ's queue of the same name."""
         return RabbitMqWriter(self, queue)
 
-    async def call(self, virtual_host: str, method: Callable[..., T], *arguments: object) -> T:
+    async def call[T](self, virtual_host: str, method: Callable[..., T], *arguments: object) -> T:
         """Run a blocking `TargetConnection` method on a pooled connection to a virtual host of RabbitMQ."""
         try:
             connection = await self._pool.borrow(virtual_host)

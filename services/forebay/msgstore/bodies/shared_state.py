@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from operator import itemgetter
 from threading import Lock
-from typing import TypeVar
 
 from forebay.common.library_log import LibraryLogger
 from forebay.msgstore.bodies.flying_writes import FlyingWrite, FlyingWrites
@@ -34,7 +33,6 @@ The limit keeps a large batch from stalling readers.
 
 log = LibraryLogger(__name__)
 
-T = TypeVar("T")
 _SIZE = itemgetter(2)
 
 
@@ -440,7 +438,7 @@ class SharedState:
         """Yield the index entry of every stored message, in lists. The lock is held while each list is built."""
         return self._each(self.index.pages())
 
-    def _each(self, pages: Iterator[list[T]]) -> Iterator[list[T]]:
+    def _each[T](self, pages: Iterator[list[T]]) -> Iterator[list[T]]:
         while True:
             with self.lock:
                 page = next(pages, None)

@@ -13,7 +13,6 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from typing import TypeVar
 
 from forebay.feed_log_format.log_segment import SEGMENT_BITS, SLOT_MASK, LogRecord
 from forebay.feed_log_format.releases import state
@@ -36,7 +35,6 @@ MAX_PENDING = 1 << 16
 """Maximum number of records waiting to be written. Further callers of `append` wait."""
 FORGET_BATCH = 1024
 """Number of articles to mark as no longer needed in one step while a peer is being removed."""
-T = TypeVar("T")
 COMPACT_BELOW = 4
 """A feed log segment is compacted only when the peers need less than 1/`COMPACT_BELOW` of its records."""
 SMALL_SEGMENT = 4096
@@ -69,7 +67,7 @@ class LogThread:
         self._fault = fault
         self._pool = ThreadPoolExecutor(1, "feedlog-files")
 
-    async def run(self, work: Callable[[], T]) -> T:
+    async def run[T](self, work: Callable[[], T]) -> T:
         """Run `work` in the feed log's worker thread, and return its result.
 
         Raises `DiskFullError` if the disk is full, and `StoreFailedError` on any other I/O error. After a

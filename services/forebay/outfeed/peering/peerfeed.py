@@ -15,10 +15,11 @@
 import asyncio
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from forebay.outfeed.article_ref import ArticleRef, total_size
 from forebay.outfeed.log.checkpoint import Checkpoint
+from forebay.outfeed.peering.backlog import PeerBacklog
+from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.drop_reasons import EXPIRED, WITHDRAWN
 from forebay.outfeed.peering.flow import DelayGate, FlowSettings, PeerContext, RateLimiter
 from forebay.outfeed.peering.parked_articles import ParkedArticles
@@ -31,10 +32,6 @@ from forebay.outfeed.peering.withdrawals import Withdrawals
 from forebay.outfeed.sending.feed import Bodies, OnLoaded, Outcome
 from forebay.outfeed.sending.head_feed import without_bodies
 from forebay.spill import Dropped
-
-if TYPE_CHECKING:
-    from forebay.outfeed.peering.backlog import PeerBacklog
-    from forebay.outfeed.peering.connection_pool import ConnectionPool
 
 CATCH_UP_BATCH = 1000
 """Number of records to read from the feed log at once."""

@@ -6,21 +6,18 @@ It builds the CHECK and TAKETHIS commands, and matches the peer's replies to the
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 import structlog
 
 from forebay.msgstore.disk import Buffer
 from forebay.outfeed.article_ref import ArticleRef
 from forebay.outfeed.sending.article_run import ArticleRun, SentRun, flatten_tokens, in_order, pop_bytes, remove_missing
+from forebay.outfeed.sending.close_reason import CloseReason
 from forebay.outfeed.sending.commands import checks, replies, takethises
 from forebay.outfeed.sending.feed import Bodies, Feed, Outcome
 from forebay.outfeed.sending.no_check import NoCheckFilter
 from forebay.outfeed.sending.replies import MESSAGE_ID_CODES, TOO_LONG, Command, ReplyBuffer, split
 from forebay.outfeed.sending.reply_classifier import IsolatedFailureDetector, ReplyClassifier
-
-if TYPE_CHECKING:
-    from forebay.outfeed.sending.close_reason import CloseReason
 
 BATCH_BYTES = 1 << 18
 """Bytes of bodies to load at once. The last article may exceed it."""

@@ -4,22 +4,17 @@ A publisher's `deliver` call publishes samples repeatedly until they are confirm
 module runs on the publishing node and evaluates one attempt. `deliver_call.py` then decides what to publish again.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
+from forebay.protocols.conduit.declarations.routing_table import SampleTargets
+from forebay.protocols.conduit.reliability.discards import Range
+from forebay.protocols.conduit.reliability.publisher import Publisher
+from forebay.protocols.conduit.reliability.receipts import Origin
 from forebay.protocols.conduit.reliability.settings import HEADER_BYTES
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from forebay.protocols.conduit.declarations.routing_table import SampleTargets
-    from forebay.protocols.conduit.reliability.discards import Range
-    from forebay.protocols.conduit.reliability.publisher import Publisher
-    from forebay.protocols.conduit.reliability.receipts import Origin
-    from forebay.protocols.conduit.reliability.transmit import TransmitConduit
-    from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.reliability.transmit import TransmitConduit
+from forebay.protocols.conduit.session.peer import Peer
 
 
 class AttemptOutcome(NamedTuple):

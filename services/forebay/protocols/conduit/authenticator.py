@@ -5,14 +5,13 @@ open, renew or close a session without a key. A datagram for one peer is bound t
 the new one on all nodes, make all nodes sign with it, and then remove the old one.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from hashlib import blake2b
+from random import Random
 from threading import Lock
-from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.wire.authentication import (
@@ -24,10 +23,6 @@ from forebay.protocols.conduit.wire.authentication import (
     Rejection,
     check_key,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-    from random import Random
 
 MICROSECONDS = 1_000_000
 MAX_KEYS = 16

@@ -3,14 +3,9 @@
 While it waits, such a publisher puts its samples into an overflow (spill) queue.
 """
 
-from __future__ import annotations
+from collections.abc import Callable
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.reliability.writer import ConduitWriter
+from forebay.protocols.conduit.reliability.writer import ConduitWriter
 
 
 class CongestedPublishers:

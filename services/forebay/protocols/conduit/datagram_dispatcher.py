@@ -1,20 +1,15 @@
 """Turns outgoing messages into addressed, and optionally authenticated, datagrams."""
 
-from __future__ import annotations
+from collections.abc import Hashable, Iterable, Sequence
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
+from forebay.protocols.conduit.authenticator import Authenticator
+from forebay.protocols.conduit.device import Device
+from forebay.protocols.conduit.reliability.transmit import OutgoingDatagram
+from forebay.protocols.conduit.session.peer import Peer, PeerTable
 from forebay.protocols.conduit.session.session_manager import AddressedMessage, Audience
 from forebay.protocols.conduit.wire.encoder import conduit_marker, encode
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable, Sequence
-
-    from forebay.protocols.conduit.authenticator import Authenticator
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.reliability.transmit import OutgoingDatagram
-    from forebay.protocols.conduit.session.peer import Peer, PeerTable
-    from forebay.protocols.conduit.wire.messages import Acknowledgement
+from forebay.protocols.conduit.wire.messages import Acknowledgement
 
 
 class AddressedDatagram(NamedTuple):

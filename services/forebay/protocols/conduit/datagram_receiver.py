@@ -1,15 +1,19 @@
 """The receive path: authenticates and decodes incoming datagrams and returns the replies to send."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import groupby
 from math import inf
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
+from forebay.protocols.conduit.access.gate import Gate
+from forebay.protocols.conduit.authenticator import Authenticator
+from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram, DatagramDispatcher
+from forebay.protocols.conduit.reliability.receive_manager import ReceiveManager
+from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
 from forebay.protocols.conduit.session.peer import Peer, PeerState
 from forebay.protocols.conduit.session.problems import ProblemKind
-from forebay.protocols.conduit.session.session_manager import AddressedMessage
+from forebay.protocols.conduit.session.session_manager import AddressedMessage, SessionManager
 from forebay.protocols.conduit.wire.authentication import OWN, REPLAYED, WRONG_HASH, Rejection
 from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS
@@ -33,16 +37,6 @@ from forebay.protocols.conduit.wire.messages import (
     SelectiveAck,
     Synch,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator, Sequence
-
-    from forebay.protocols.conduit.access.gate import Gate
-    from forebay.protocols.conduit.authenticator import Authenticator
-    from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram, DatagramDispatcher
-    from forebay.protocols.conduit.reliability.receive_manager import ReceiveManager
-    from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
-    from forebay.protocols.conduit.session.session_manager import SessionManager
 
 STATE_CHANGING = frozenset({Hello, Open, Accept, Close, KeepAlive})
 """The types of messages that can change a session's state.

@@ -1,16 +1,11 @@
 """A device's identity and rights."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING
+from ipaddress import IPv4Network, IPv6Network
 
 from forebay.protocols.conduit.uri.pattern import Pattern, compile_pattern, matches
 from forebay.protocols.conduit.uri.syntax import literal_prefix, uri_error
-
-if TYPE_CHECKING:
-    from ipaddress import IPv4Network, IPv6Network
 
 MAX_CACHED = 256
 """Maximum number of URIs that one permission caches as allowed.

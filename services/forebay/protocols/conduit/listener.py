@@ -1,18 +1,13 @@
 """The callbacks through which a node reports events to the application that runs it."""
 
-from __future__ import annotations
+from collections.abc import Sequence
 
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
-    from forebay.protocols.conduit.reliability.discards import Discard
-    from forebay.protocols.conduit.reliability.reassembly import SampleLoss
-    from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
-    from forebay.protocols.conduit.session.events import PeerEvent
-    from forebay.protocols.conduit.session.problems import PeerProblem
+from forebay.protocols.conduit.declarations.events import DeclarationEvent
+from forebay.protocols.conduit.reliability.discards import Discard
+from forebay.protocols.conduit.reliability.reassembly import SampleLoss
+from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
+from forebay.protocols.conduit.session.events import PeerEvent
+from forebay.protocols.conduit.session.problems import PeerProblem
 
 
 class Listener:

@@ -1,20 +1,13 @@
 """Delivery from local publishers to local subscribers, without using the network."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Hashable, Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.declarations.routing_table import SampleTargets
 from forebay.protocols.conduit.reliability.discards import LOCAL
 from forebay.protocols.conduit.reliability.receipts import Origin, OriginLog
 from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
-from forebay.protocols.conduit.subscribers import Delivery, offer, take_or_discard
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
-
-    from forebay.protocols.conduit.declarations.routing_table import SampleTargets
-    from forebay.protocols.conduit.subscribers import Guard
+from forebay.protocols.conduit.subscribers import Delivery, Guard, offer, take_or_discard
 
 MAX_SAMPLES = 4096
 """Number of samples that may wait for this node's own subscribers before backpressure starts.

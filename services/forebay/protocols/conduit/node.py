@@ -3,52 +3,43 @@
 The caller passes in received datagrams and the current time, and gets back the datagrams to send.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from math import inf
-from typing import TYPE_CHECKING
+from random import Random
 
 from forebay.protocols.conduit.access.gate import Gate
+from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
 from forebay.protocols.conduit.authenticator import Authenticator
 from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram, DatagramDispatcher
 from forebay.protocols.conduit.datagram_receiver import DatagramReceiver
 from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
+from forebay.protocols.conduit.declarations.events import DeclarationEvent
+from forebay.protocols.conduit.device import Device
 from forebay.protocols.conduit.errors import SettingError, UnknownPeerError
+from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.publisher_manager import PublisherManager
+from forebay.protocols.conduit.reliability.ack_holds import Hold
 from forebay.protocols.conduit.reliability.barrier import Barrier
-from forebay.protocols.conduit.reliability.item_encoder import MESSAGE_ENCODER
+from forebay.protocols.conduit.reliability.item_encoder import MESSAGE_ENCODER, Unnumbered
+from forebay.protocols.conduit.reliability.publisher import Publisher, PublisherSettings, Write
+from forebay.protocols.conduit.reliability.publisher_route import Receipt, WriteCapacity
 from forebay.protocols.conduit.reliability.receive_manager import ReceiveManager
 from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
+from forebay.protocols.conduit.reliability.waiters import Obstacle
+from forebay.protocols.conduit.reliability.writer import ConduitWriter
+from forebay.protocols.conduit.session.events import PeerEvent
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.session.session_housekeeper import SessionHousekeeper
 from forebay.protocols.conduit.session.session_manager import AddressedMessage, SessionManager
 from forebay.protocols.conduit.session.silence import SilenceDetector
+from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.subscriber_manager import SubscriberManager
+from forebay.protocols.conduit.subscribers import Guard, Handler
 from forebay.protocols.conduit.uri.syntax import check_uri
-from forebay.protocols.conduit.wire.messages import CloseReason, Ping, SubscriptionMode
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-    from random import Random
-
-    from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.listener import Listener
-    from forebay.protocols.conduit.reliability.ack_holds import Hold
-    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
-    from forebay.protocols.conduit.reliability.publisher import Publisher, PublisherSettings, Write
-    from forebay.protocols.conduit.reliability.publisher_route import Receipt, WriteCapacity
-    from forebay.protocols.conduit.reliability.waiters import Obstacle
-    from forebay.protocols.conduit.reliability.writer import ConduitWriter
-    from forebay.protocols.conduit.session.events import PeerEvent
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.settings import NodeSettings
-    from forebay.protocols.conduit.subscribers import Guard, Handler
-    from forebay.protocols.conduit.wire.extras import Extras
-    from forebay.protocols.conduit.wire.messages import Period
-
+from forebay.protocols.conduit.wire.extras import Extras
+from forebay.protocols.conduit.wire.messages import CloseReason, Period, Ping, SubscriptionMode
 
 MAX_OFFLOADED = 16384
 """Maximum number of replies queued for the housekeeping thread. Beyond it, the oldest are dropped like lost packets."""

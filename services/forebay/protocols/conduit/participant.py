@@ -3,14 +3,12 @@
 Resources can be given by URI, and their numeric IDs are then managed automatically.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.audience import Audience
-from forebay.protocols.conduit.declarations.declaration_registry import inventory
+from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration, inventory
 from forebay.protocols.conduit.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos
 from forebay.protocols.conduit.declarations.events import (
     DeclarationChange,
@@ -18,23 +16,15 @@ from forebay.protocols.conduit.declarations.events import (
     DeclarationKind,
     ResourceSpec,
 )
-from forebay.protocols.conduit.declarations.queries import Queryable
+from forebay.protocols.conduit.declarations.queries import IncomingQuery, Queryable, QueryReply
+from forebay.protocols.conduit.declarations.resource_definer import Definition
 from forebay.protocols.conduit.errors import NotAgreedError, SettingError, UnknownDeclarationError
-from forebay.protocols.conduit.reliability.publisher import Congestion, PublisherSettings
+from forebay.protocols.conduit.node import Node
+from forebay.protocols.conduit.reliability.publisher import Congestion, PublisherSettings, Write
 from forebay.protocols.conduit.slots import Slots
+from forebay.protocols.conduit.subscribers import Guard, Handler
 from forebay.protocols.conduit.uri.syntax import check_uri
-from forebay.protocols.conduit.wire.messages import Pull, SubscriptionMode
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from forebay.protocols.conduit.declarations.declaration_registry import KnownDeclaration
-    from forebay.protocols.conduit.declarations.queries import IncomingQuery, QueryReply
-    from forebay.protocols.conduit.declarations.resource_definer import Definition
-    from forebay.protocols.conduit.node import Node
-    from forebay.protocols.conduit.reliability.publisher import Write
-    from forebay.protocols.conduit.subscribers import Guard, Handler
-    from forebay.protocols.conduit.wire.messages import Period
+from forebay.protocols.conduit.wire.messages import Period, Pull, SubscriptionMode
 
 
 class _Subscriber:

@@ -1,21 +1,22 @@
 """Tracks the local publishers and routes their samples to conduits, buffers and local subscribers."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
+from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.attempt_outcome import AttemptOutcome, judge_attempt
 from forebay.protocols.conduit.audience import describe_absence
 from forebay.protocols.conduit.congested_publishers import CongestedPublishers
+from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
+from forebay.protocols.conduit.declarations.routing_table import SampleTargets
 from forebay.protocols.conduit.errors import ConduitError, UnknownPublisherError, WindowFullError
+from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.loopback import Loopback
 from forebay.protocols.conduit.reliability.discards import Attempt, Discard, DiscardTally
 from forebay.protocols.conduit.reliability.fan_out import FanOut
 from forebay.protocols.conduit.reliability.item_encoder import MESSAGE_ENCODER, SampleEncoder
-from forebay.protocols.conduit.reliability.publisher import Congestion, Publisher, Write
+from forebay.protocols.conduit.reliability.publisher import Congestion, Publisher, PublisherSettings, Write
 from forebay.protocols.conduit.reliability.publisher_route import (
     MAX_HELD,
     HeldWrite,
@@ -25,20 +26,12 @@ from forebay.protocols.conduit.reliability.publisher_route import (
 )
 from forebay.protocols.conduit.reliability.receipts import Origin
 from forebay.protocols.conduit.reliability.settings import HEADER_BYTES
+from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
+from forebay.protocols.conduit.reliability.waiters import Obstacle
+from forebay.protocols.conduit.reliability.writer import ConduitWriter
 from forebay.protocols.conduit.slots import Slots
+from forebay.protocols.conduit.subscribers import Guard
 from forebay.protocols.conduit.wire.messages import WriteData
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
-    from forebay.protocols.conduit.declarations.routing_table import SampleTargets
-    from forebay.protocols.conduit.listener import Listener
-    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
-    from forebay.protocols.conduit.reliability.transmit_manager import TransmitManager
-    from forebay.protocols.conduit.reliability.waiters import Obstacle
-    from forebay.protocols.conduit.reliability.writer import ConduitWriter
-    from forebay.protocols.conduit.subscribers import Guard
 
 POLL_INTERVAL = 0.002
 """Seconds between checks of the publishers that have queued writes because they could not send yet."""

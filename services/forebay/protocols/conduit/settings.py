@@ -1,22 +1,16 @@
 """Settings of the protocol core of a node."""
 
-from __future__ import annotations
-
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.authenticator import Authentication
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.reliability.settings import HEADER_BYTES, ConduitSettings
+from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.wire.authentication import OVERHEAD
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.locators import Locator
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Mapping
-
-    from forebay.protocols.conduit.authenticator import Authentication
-    from forebay.protocols.conduit.session.settings import SessionSettings
 
 MAX_CONDUITS = 255
 DECLARATION_BYTES = 48

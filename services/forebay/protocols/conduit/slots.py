@@ -1,13 +1,8 @@
 """A container that assigns small integer keys and reuses freed ones."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from heapq import heappop, heappush
 from threading import Lock
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 
 class Slots[T]:

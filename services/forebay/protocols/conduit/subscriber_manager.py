@@ -1,17 +1,10 @@
 """Tracks the local subscribers, including those whose resource ID is not yet agreed with the peers."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
+from forebay.protocols.conduit.reliability.withdrawals import Withdrawals
 from forebay.protocols.conduit.slots import Slots
-from forebay.protocols.conduit.subscribers import Subscription
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.declarations.declaration_registry import DeclarationRegistry
-    from forebay.protocols.conduit.reliability.withdrawals import Withdrawals
-    from forebay.protocols.conduit.subscribers import Guard, Handler
-    from forebay.protocols.conduit.wire.messages import Period, SubscriptionMode
+from forebay.protocols.conduit.subscribers import Guard, Handler, Subscription
+from forebay.protocols.conduit.wire.messages import Period, SubscriptionMode
 
 UNSETTLED = 0
 """Placeholder for a resource ID on which the peers have not agreed yet."""

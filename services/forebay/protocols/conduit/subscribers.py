@@ -1,16 +1,10 @@
 """Local subscriptions, and the delivery of samples to their handlers."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
-from typing import TYPE_CHECKING, NamedTuple, Protocol, runtime_checkable
+from collections.abc import Callable, Sequence
+from typing import NamedTuple, Protocol, runtime_checkable
 
-from forebay.protocols.conduit.wire.messages import SubscriptionMode
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.protocols.conduit.wire.messages import Period
+from forebay.protocols.conduit.wire.messages import Period, SubscriptionMode
 
 Guard = tuple[tuple[int, int], ...]
 """The samples that a subscriber's handler will publish, as pairs of publisher number and payload size.

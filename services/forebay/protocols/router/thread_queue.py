@@ -4,9 +4,6 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TypeVar
-
-I = TypeVar("I")  # noqa: E741
 
 IN_FLIGHT_MESSAGES = 500_000
 IN_FLIGHT_BYTES = 64 << 20

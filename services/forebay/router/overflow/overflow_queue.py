@@ -14,7 +14,8 @@ Batches of messages pass through an in-memory write buffer, Redis streams and an
 """
 
 from collections import deque
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from enum import Enum
 
 import structlog
 from google.protobuf.message import DecodeError
@@ -24,11 +25,6 @@ from forebay.protocols.router.flags import MULTICAST
 from forebay.router.output_queue import OutputQueue
 from forebay.router.overflow.batches import next_batch, read_batch
 from forebay.spill import Spool
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-from enum import Enum
 
 MAX_UNWRITTEN_BYTES = 8 * 1024 * 1024
 """Limit in bytes on the messages that wait in memory to be written to Redis.
@@ -98,7 +94,7 @@ class OverflowQueue:
     retransmitted, so they are still accepted while the output queue is spilling and is within its memory limit.
     """
 
-    def __init__(self, output_queue: OutputQueue, spool: Spool, wake: "Callable[[], None]") -> None:
+    def __init__(self, output_queue: OutputQueue, spool: Spool, wake: Callable[[], None]) -> None:
         """Create an empty queue for `output_queue`. `wake` is called when `transfer` has work to do."""
         self.output_queue = output_queue
         self.usable = True

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 import structlog
 
@@ -17,7 +17,6 @@ from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult, Revisions
 from forebay.runtime.service import ResourceService
 
-T = TypeVar("T")
 Apply = Callable[[ConfigDocument], Awaitable[Sequence[ResourceResult]]]
 
 log = structlog.stdlib.get_logger(__name__)
@@ -67,7 +66,7 @@ class Configuration:
             found = await asyncio.to_thread(changes.compare, self._document, whole, self._service.resource)
             return Plan(plan.results, {**found, **plan.changes})
 
-    async def _shielded(self, work: Coroutine[Any, Any, T]) -> T:
+    async def _shielded[T](self, work: Coroutine[Any, Any, T]) -> T:
         task = asyncio.get_running_loop().create_task(work)
         self._working.add(task)
         task.add_done_callback(self._working.discard)

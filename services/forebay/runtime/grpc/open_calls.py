@@ -82,7 +82,7 @@ class OpenCall:
     caller: Caller
     peer: str
     """Address of the client's end of the connection."""
-    certificate: "PeerCertificate | None" = None
+    certificate: PeerCertificate | None = None
     origin: str = ""
     """Address of the client itself, which differs from `peer` if another pod has forwarded the call."""
     metadata: Mapping[str, str | bytes] = field(default_factory=dict, repr=False)

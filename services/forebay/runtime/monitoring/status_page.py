@@ -1,14 +1,11 @@
 """Renders HTML status pages: tables that refresh automatically and need no JavaScript."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Sequence
 from enum import StrEnum
 from functools import cache
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
     from jinja2 import Template
 
 REFRESH_SECONDS = 10

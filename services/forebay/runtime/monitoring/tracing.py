@@ -28,7 +28,7 @@ class Tracing:
 class OtelTracing(Tracing):
     """Records spans with an OpenTelemetry provider. Health checks are not traced."""
 
-    def __init__(self, provider: "TracerProvider") -> None:
+    def __init__(self, provider: TracerProvider) -> None:
         self._provider = provider
         self._tracer = provider.get_tracer("forebay")
 
@@ -67,7 +67,7 @@ def make_tracing(endpoint: str, service: str) -> Tracing:
         ) from error
 
 
-def otlp_provider(endpoint: str, service: str) -> "TracerProvider":
+def otlp_provider(endpoint: str, service: str) -> TracerProvider:
     """Create a provider that exports spans in batches from a background thread."""
     from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
     from opentelemetry.sdk.resources import Resource

@@ -62,7 +62,7 @@ class Authorizer:
     - Server reflection needs no rule of its own: it is enough that some rule matches the caller.
     """
 
-    def __init__(self, policy: Callable[[], "Policy"], operator: str = "", watched: Collection[str] = ()) -> None:
+    def __init__(self, policy: Callable[[], Policy], operator: str = "", watched: Collection[str] = ()) -> None:
         """Create an authorizer. `policy` returns the access rules, and is called whenever they are needed.
 
         Changes to the rules therefore apply immediately. `operator` is a glob that matches the operator's certificate

@@ -45,7 +45,7 @@ class PeerCertificate(NamedTuple):
 
     expires: float
     """Expiry of the client's own certificate, in Unix time."""
-    chain: tuple["Certificate", ...]
+    chain: tuple[Certificate, ...]
     name: str = ""
     """Its first DNS name, or else its subject."""
     issue: Issue | None = None
@@ -71,7 +71,7 @@ def parse_peer_certificate(pem: bytes) -> PeerCertificate:
     return certificate
 
 
-def _issue(certificate: "Certificate", principal: str) -> Issue | None:
+def _issue(certificate: Certificate, principal: str) -> Issue | None:
     from cryptography.x509.oid import NameOID
 
     issuers = certificate.issuer.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)
@@ -160,15 +160,15 @@ class CertificateChecker:
         if certificate.issue and certificate.issue.is_revoked(self._series()):
             raise revoked_error(certificate.name)
 
-    def _is_foreign(self, chain: tuple["Certificate", ...]) -> bool:
+    def _is_foreign(self, chain: tuple[Certificate, ...]) -> bool:
         # The operator signs directly. The rest of a chain is whatever the client has chosen to send.
         return not (chain and (chain[0] in self._served or _issued_by_any(chain[:1], self._issuers)))
 
-    def _is_distrusted(self, chain: tuple["Certificate", ...]) -> bool:
+    def _is_distrusted(self, chain: tuple[Certificate, ...]) -> bool:
         return _issued_by_any(chain, self._removed) and not _issued_by_any(chain, self._trusted)
 
 
-def _issued_by_any(chain: tuple["Certificate", ...], authorities: set["Certificate"]) -> bool:
+def _issued_by_any(chain: tuple[Certificate, ...], authorities: set[Certificate]) -> bool:
     """Return whether a CA signed the client's certificate, directly or through the rest of the chain."""
     for certificate, issuer in zip(chain, (*chain[1:], None), strict=True):
         if any(_issued_by(certificate, authority) for authority in authorities):
@@ -178,7 +178,7 @@ def _issued_by_any(chain: tuple["Certificate", ...], authorities: set["Certifica
     return False
 
 
-def _issued_by(certificate: "Certificate", issuer: "Certificate") -> bool:
+def _issued_by(certificate: Certificate, issuer: Certificate) -> bool:
     from cryptography.exceptions import InvalidSignature
 
     try:
@@ -195,7 +195,7 @@ def der_certificates(pem: bytes) -> frozenset[bytes]:
     return frozenset(cert.public_bytes(Encoding.DER) for cert in _load(pem))
 
 
-def _load(pem: bytes) -> list["Certificate"]:
+def _load(pem: bytes) -> list[Certificate]:
     from cryptography import x509
 
     return x509.load_pem_x509_certificates(pem)

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from itertools import islice
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.spill import blocks
 from forebay.spill.compaction.plan import Output
@@ -19,11 +19,8 @@ from forebay.spill.keys import Kind, OwnerKeys, Reason
 from forebay.spill.redis import scripts
 from forebay.spill.redis.blocking import BlockingClient, PendingReply
 from forebay.spill.redis.replies import parse_info
-from forebay.spill.redis.scripts import BATCH_BYTES, BATCH_ENTRIES, batches
+from forebay.spill.redis.scripts import BATCH_BYTES, BATCH_ENTRIES, Argument, Script, batches
 from forebay.spill.redis.session import evicts_expiring_keys
-
-if TYPE_CHECKING:
-    from forebay.spill.redis.scripts import Argument, Script
 
 TEMPORARY_TTL = 600.0
 """Seconds after which an unused temporary stream of a compaction expires in Redis.
@@ -93,7 +90,7 @@ class StagingWriter:
         stream = self._keys.temporary(self._run, len(self.outputs))
         self.outputs.append(Output(self._kind, stream, 0, 0, b"", self._reason))
 
-    def send(self, script: "Script", args: Sequence["Argument"], added: Output, field: bytes = FIELD) -> None:
+    def send(self, script: Script, args: Sequence[Argument], added: Output, field: bytes = FIELD) -> None:
         """Append a batch of entries to the current temporary Redis stream, without waiting for the reply.
 
         `added` gives the counts and sizes that the stream will have after this append.

@@ -4,20 +4,18 @@ redis-py's asynchronous connection tries them in turn under one timeout, so it n
 """
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+import socket
+from typing import Any
 
 from redis.asyncio.connection import Connection, SSLConnection
 
 from forebay.runtime.network.happy_eyeballs import connect_tcp, demote
 
-if TYPE_CHECKING:
-    import socket
-
 
 class TcpConnection(Connection):
     """An unencrypted connection."""
 
-    _socket: "socket.socket"
+    _socket: socket.socket
     _peer: tuple[str, int] | None = None
 
     async def connect(self) -> None:

@@ -14,7 +14,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from contextlib import asynccontextmanager, suppress
-from typing import TYPE_CHECKING, NamedTuple, NoReturn
+from typing import NamedTuple, NoReturn
 
 from forebay.api.spill_usage import REMEDY
 from forebay.common.sizes import MEBIBYTE
@@ -22,12 +22,10 @@ from forebay.spill.errors import SpillError, SpillReserveError
 from forebay.spill.keys import USERS_KEY, OwnerKeys, hash_slot
 from forebay.spill.redis import scripts
 from forebay.spill.redis.health import PROBE_INTERVAL, Change, StateEvent
+from forebay.spill.redis.server import RedisServer
 from forebay.spill.redis.slot_router import SlotRouter, check_replies
 from forebay.spill.redis.topology import Topology
 from forebay.spill.sharing.memory_gauge import MAX_AGE, MemoryGauge
-
-if TYPE_CHECKING:
-    from forebay.spill.redis.server import RedisServer
 
 PRESENCE_MS = 600_000
 """Milliseconds for which a stopped service still counts as one of the services that share Redis."""

@@ -13,16 +13,14 @@ from bisect import bisect_left
 from collections.abc import Callable
 from dataclasses import replace
 from itertools import accumulate, takewhile
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.spill.keys import Kind, Reason, start_after
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Entry, Reply, parse_entries
+from forebay.spill.redis.scripts import Argument
 from forebay.spill.spool.context import MAX_RELOADS, SpoolContext, too_many_reloads
 from forebay.spill.spool.metadata import Packing, Segment
-
-if TYPE_CHECKING:
-    from forebay.spill.redis.scripts import Argument
 
 
 class Dropped(NamedTuple):
@@ -190,7 +188,7 @@ class LimitEnforcer:
         context.metadata.removed(oldest.kind, len(chosen), size, gone=bool(gone))
         return [entry.data for entry in chosen]
 
-    async def _run(self, script: scripts.Script, oldest: OldestEntry, arguments: list["Argument"]) -> Reply:
+    async def _run(self, script: scripts.Script, oldest: OldestEntry, arguments: list[Argument]) -> Reply:
         """Run a Lua script on the Redis stream that contains `oldest`, and return the script's reply.
 
         If the script finds the cached metadata outdated, reload the metadata and return None.

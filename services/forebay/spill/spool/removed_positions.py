@@ -7,9 +7,6 @@ removed entries.
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +45,7 @@ class RemovedPositions:
                 merged.append((first, last))
         return RemovedPositions(tuple(merged))
 
-    def remaining(self, items: Sequence[T], first_position: int, after: int = 0) -> list[T]:
+    def remaining[T](self, items: Sequence[T], first_position: int, after: int = 0) -> list[T]:
         """Filter consecutive entries of a compressed Redis stream, leaving out those that were removed.
 
         `first_position` is the position of `items[0]` in the stream. Entries at positions up to `after` are also left

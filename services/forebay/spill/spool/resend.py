@@ -12,19 +12,15 @@ The oldest stream of the queue is renamed to become the stream being delivered (
 """
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.spill.blocks import position
 from forebay.spill.keys import Kind
 from forebay.spill.redis import scripts
 from forebay.spill.redis.replies import Entry, Reply
-from forebay.spill.redis.scripts import BATCH_BYTES, BATCH_ENTRIES
+from forebay.spill.redis.scripts import BATCH_BYTES, BATCH_ENTRIES, Argument
 from forebay.spill.spool.context import MAX_RELOADS, SpoolContext, too_many_reloads
 from forebay.spill.spool.metadata import CheckpointAdvance, ResendWindow, Segment
-
-if TYPE_CHECKING:
-    from forebay.spill.redis.scripts import Argument
-
 
 START = b"0-0"
 """A Redis stream ID that is lower than the ID of any entry, and so stands for the start of a stream."""

@@ -1,11 +1,12 @@
 """Applies the permissions of StoreUsers to the gRPC callers that have their certificates or passwords."""
 
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from forebay.api.access.policy import EVERYBODY, Policy, applies_to
 from forebay.common.errors import FieldError, PermissionDeniedError, UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.handlers import Context
+from forebay.runtime.grpc.interceptor import CallGuard
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
 from forebay.runtime.security.access import REFLECTION, USER_DOMAIN, Caller, without_series
 from forebay.runtime.security.peer_certificates import revoked_error
@@ -13,9 +14,6 @@ from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.principal import UNRESTRICTED, Principal
 from forebay.store.access.user import User
 from forebay.store.access.users import Users
-
-if TYPE_CHECKING:
-    from forebay.runtime.grpc.interceptor import CallGuard
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
 """Full name of the only gRPC service that checks the permissions of users."""

@@ -5,7 +5,7 @@ how warnings describe them.
 """
 
 from collections.abc import Iterable
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from forebay.api.v1alpha1.store_grant import Grant, covers
 from forebay.common.qualified_names import split
@@ -13,8 +13,6 @@ from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker.exchanges import Exchanges
 from forebay.store.broker.records import NO_OWNERS, Forwarding
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding, Topology
-
-R = TypeVar("R")
 
 
 class Wording(NamedTuple):
@@ -25,7 +23,7 @@ class Wording(NamedTuple):
     remedy: str
 
 
-class RouteKind(Protocol[R]):
+class RouteKind[R](Protocol):
     """The operations that `RouteOwners` needs for bindings, or for dead-letter and alternate exchange routes."""
 
     suspended: Wording

@@ -6,7 +6,6 @@ Queue and exchange names include their virtual host.
 import secrets
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from forebay.common.cancellation import shielded
@@ -18,15 +17,12 @@ from forebay.store.access.principal import Permission, Principal
 from forebay.store.broker import arguments
 from forebay.store.broker.arguments import describe
 from forebay.store.broker.broker import Broker
-from forebay.store.broker.declared_queues import REFUSED_QUEUE
+from forebay.store.broker.declared_queues import REFUSED_QUEUE, DeclaredQueue
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.records import Forwarding
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
 from forebay.store.queueing.publishing.batch_routing import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-
-if TYPE_CHECKING:
-    from forebay.store.broker.declared_queues import DeclaredQueue
 
 CONFIGURE, WRITE, READ = Permission.CONFIGURE, Permission.WRITE, Permission.READ
 RESERVED = "amq."

@@ -5,7 +5,6 @@ The limit covers the requests that are being received, and the messages that are
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Hashable
-from typing import TypeVar
 
 from forebay.runtime.transfer_budget import TransferBudget
 
@@ -38,8 +37,6 @@ DECAY = 0.99
 
 With each request, the estimate is multiplied by this factor, or raised to the request's size if that is larger.
 """
-
-T = TypeVar("T")
 
 
 class Intake:
@@ -138,7 +135,7 @@ class Intake:
         """The bytes of messages that were received from publishers and are not confirmed yet."""
         return self._budget.pinned
 
-    async def read(
+    async def read[T](
         self, requests: AsyncIterator[T], size_of: Callable[[T], int], previous: int | None, end: Callable[[], None]
     ) -> T | None:
         """Wait until the memory budget allows it, then read and return the next request of a gRPC stream.

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import aclosing, closing, contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import grpc
 
@@ -17,7 +17,7 @@ from forebay.pb.store.v1.store_pb2_grpc import add_StoreServiceServicer_to_serve
 from forebay.protocols.store.failures import ErrorSummary
 from forebay.protocols.store.jobs import MAX_NAMED_JOBS, WORKER_ID_BYTES
 from forebay.runtime.grpc.first_request import read_first_request
-from forebay.runtime.grpc.handlers import send_heartbeats
+from forebay.runtime.grpc.handlers import Handler, send_heartbeats
 from forebay.runtime.grpc.interceptor import current_client
 from forebay.runtime.grpc.response_size import BATCH_BYTES
 from forebay.runtime.memory import PROCESS
@@ -44,9 +44,6 @@ from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.tenancy import repairs
 from forebay.store.tenancy.streams import counted_stream
 from forebay.store.tenancy.usage import list_usage
-
-if TYPE_CHECKING:
-    from forebay.runtime.grpc.handlers import Handler
 
 Context = grpc.aio.ServicerContext[Any, Any]
 

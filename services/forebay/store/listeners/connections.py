@@ -32,6 +32,7 @@ from forebay.common.network.address import Address
 from forebay.common.plurals import Count
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.connections import connection_limit
+from forebay.runtime.grpc.handlers import Context
 from forebay.runtime.grpc.interceptor import caller_of, certificate_of
 from forebay.runtime.grpc.refusals import Refusals
 from forebay.runtime.grpc.socket_context import SocketContext
@@ -50,7 +51,6 @@ from forebay.store.listeners.tls import ListenerTls, subject_and_expiry, trust_a
 from forebay.store.listeners.usage import ConnectionUsage
 
 if TYPE_CHECKING:
-    from forebay.runtime.grpc.handlers import Context
     from forebay.store.listeners.relay_probe import Relaying
 
 HANDSHAKE_SECONDS = 10.0

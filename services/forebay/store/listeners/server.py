@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import structlog
 
@@ -25,14 +25,12 @@ from forebay.runtime.network.acceptor import BACKLOG, Acceptor, attach, bind, pe
 from forebay.runtime.network.dual_stack import EVERYWHERE, localhost_socket
 from forebay.runtime.service import Degradation
 from forebay.runtime.tasks import Supervisor
+from forebay.store.listeners.client import Client, ClientProtocol
 from forebay.store.listeners.connections import HANDSHAKE_SECONDS, MANAGEMENT, Connection, Connections
 from forebay.store.listeners.relay import Relay, RelayedConnection, allow_sleep, prepare
 from forebay.store.listeners.relay_probe import Relaying
 from forebay.store.listeners.tls import ListenerTls
 from forebay.store.listeners.websocket import WebSocket
-
-if TYPE_CHECKING:
-    from forebay.store.listeners.client import Client, ClientProtocol
 
 RELAY = "relay"
 POLL_SECONDS, POLLS_PER_TICK = 0.1, 5

@@ -4,8 +4,8 @@ import asyncio
 import ssl
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import datetime
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from forebay.api.access.series import ClientSeries
 from forebay.common.errors import CertificateError, FieldError
@@ -14,9 +14,6 @@ from forebay.common.security.tls import listener_context, select_by_name, verify
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.grpc.socket_context import certificate_chain
 from forebay.runtime.security.peer_certificates import CertificateChecker, der_certificates
-
-if TYPE_CHECKING:
-    from datetime import datetime
 
 
 class ListenerTls:

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Callable
 from functools import partial
 from http import HTTPStatus
-from typing import TypeVar
 
 from forebay.api.queue_settings import BY_ARGUMENT
 from forebay.api.v1alpha1.storeuser import UserTag
@@ -23,7 +22,6 @@ from forebay.store.management.rates import Rates
 from forebay.store.management.routes import Json, Reply, Request, Route
 from forebay.store.queueing.spec import QueueSpec
 
-T = TypeVar("T")
 QUEUES_PER_TURN = 200
 STATES = {pb.QUEUE_STATE_RUNNING: "running", pb.QUEUE_STATE_CRASHED: "crashed"}
 
@@ -91,7 +89,7 @@ class QueueReports:
         describe = partial(_consumers, request, await self._channels.of_consumers(request))
         return [one for group in await self._each(request.shows, describe) for one in group]
 
-    async def _each(self, includes: Callable[[str], bool], describe: Callable[[Queue], T]) -> list[T]:
+    async def _each[T](self, includes: Callable[[str], bool], describe: Callable[[Queue], T]) -> list[T]:
         found = []
         async with self._listing:
             for number, name in enumerate(self._broker.queue_names(), 1):

@@ -14,7 +14,6 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequenc
 from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import replace
 from math import inf
-from typing import TYPE_CHECKING
 
 import structlog
 
@@ -27,7 +26,7 @@ from forebay.runtime.grpc.response_size import BATCH_BYTES, receive_limit
 from forebay.runtime.tasks import Supervisor, in_thread
 from forebay.store.backing import queue_directory
 from forebay.store.backing.arrivals import Arrivals
-from forebay.store.backing.protocol import QueueDamage, get_damage
+from forebay.store.backing.protocol import BackingQueue, QueueDamage, get_damage
 from forebay.store.backing.registry import QueueEnvironment
 from forebay.store.backing.run import Run
 from forebay.store.errors import UnknownDeliveryError
@@ -51,9 +50,6 @@ from forebay.store.queueing.shedding import SourceOf
 from forebay.store.queueing.spec import QueueSpec
 from forebay.store.replication.primary.followers import Followers
 from forebay.store.storage import StoredQueue
-
-if TYPE_CHECKING:
-    from forebay.store.backing.protocol import BackingQueue
 
 log = structlog.stdlib.get_logger(__name__)
 

@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from deltalake import CommitProperties, DeltaTable, Schema, Transaction
 from deltalake.exceptions import CommitFailedError, DeltaError
@@ -41,7 +41,6 @@ from forebay_spark.storage.base import ConflictError
 
 log = logging.getLogger(__name__)
 
-T = TypeVar("T")
 
 COMMIT_ATTEMPTS = 30
 MAX_BACKOFF_SECONDS = 2.0
@@ -176,7 +175,7 @@ class DeltaLog:
         """
         self.commit(lambda table: Revision([metadata_entry(table, chosen)]) if (chosen := choose(table)) else None)
 
-    def update(self, operation: Callable[[DeltaTable], T]) -> T:
+    def update[T](self, operation: Callable[[DeltaTable], T]) -> T:
         """Apply an operation to the latest version, and retry it with backoff if it conflicts with another writer."""
         for attempt in range(COMMIT_ATTEMPTS):
             with self.latest() as table:

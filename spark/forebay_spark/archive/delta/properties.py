@@ -21,12 +21,12 @@ _TERM = re.compile(rf"(-?)\s*(\d+\.?\d*)\s+({'|'.join(_UNITS)})")
 _PLAIN_INTERVAL = re.compile(rf"interval \d+ ({'|'.join(_UNITS)})s?")
 
 
-def retention(table: "DeltaTable") -> timedelta:
+def retention(table: DeltaTable) -> timedelta:
     """Return how long a data file is kept on storage after a commit has removed it from the table."""
     return _duration(_value(table, RETENTION_PROPERTY)) or DEFAULT_RETENTION
 
 
-def log_retention(table: "DeltaTable") -> timedelta:
+def log_retention(table: DeltaTable) -> timedelta:
     """Return how long old table versions are kept in the Delta log."""
     return _duration(_value(table, LOG_RETENTION_PROPERTY)) or DEFAULT_LOG_RETENTION
 
@@ -36,7 +36,7 @@ def format_interval(duration: timedelta) -> str:
     return f"interval {duration.total_seconds():.0f} seconds"
 
 
-def respelled_retention(table: "DeltaTable") -> dict[str, str]:
+def respelled_retention(table: DeltaTable) -> dict[str, str]:
     """Return the retention property in a spelling that deltalake understands, or {} if no change is needed.
 
     deltalake ignores a value such as "30 days", and uses its default.
@@ -46,12 +46,12 @@ def respelled_retention(table: "DeltaTable") -> dict[str, str]:
     return {RETENTION_PROPERTY: format_interval(duration)} if duration and not _PLAIN_INTERVAL.fullmatch(text) else {}
 
 
-def cleans_log(table: "DeltaTable") -> bool:
+def cleans_log(table: DeltaTable) -> bool:
     """Return whether the table's properties allow expired versions to be deleted from the Delta log."""
     return _value(table, "delta.enableExpiredLogCleanup") != "false"
 
 
-def protected_version(table: "DeltaTable") -> int:
+def protected_version(table: DeltaTable) -> int:
     """Return the version below which Delta's checkpoint protection applies, or 0 if it is not set.
 
     The log before that version may only be deleted as a whole.
@@ -59,31 +59,31 @@ def protected_version(table: "DeltaTable") -> int:
     return _number(table, "delta.requireCheckpointProtectionBeforeVersion")
 
 
-def checkpoint_interval(table: "DeltaTable") -> int:
+def checkpoint_interval(table: DeltaTable) -> int:
     """Return the number of versions between two checkpoints."""
     return _number(table, "delta.checkpointInterval") or CHECKPOINT_VERSIONS
 
 
-def is_append_only(table: "DeltaTable") -> bool:
+def is_append_only(table: DeltaTable) -> bool:
     """Return whether the table's rows must not change."""
     return _value(table, "delta.appendOnly") == "true"
 
 
-def has_change_feed(table: "DeltaTable") -> bool:
+def has_change_feed(table: DeltaTable) -> bool:
     """Return whether the table has a change data feed, so that deletions must write files with the deleted rows."""
     return (_value(table, "delta.enableChangeDataFeed") or _value(table, "delta.enableChangeDataCapture")) == "true"
 
 
-def maps_columns(table: "DeltaTable") -> bool:
+def maps_columns(table: DeltaTable) -> bool:
     """Return whether the table uses column mapping, so that columns can have other names in the files."""
     return _value(table, "delta.columnMapping.mode") not in ("", "none")
 
 
-def _value(table: "DeltaTable", name: str) -> str:
+def _value(table: DeltaTable, name: str) -> str:
     return table.metadata().configuration.get(name, "").lower()
 
 
-def _number(table: "DeltaTable", name: str) -> int:
+def _number(table: DeltaTable, name: str) -> int:
     text = _value(table, name).removeprefix("+")
     return int(text) if text.isdecimal() else 0
 

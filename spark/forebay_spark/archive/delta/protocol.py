@@ -37,7 +37,7 @@ DROPPABLE_FEATURES = {
 _CONSTRAINT_PREFIX = "delta.constraints."
 
 
-def check_readable(table: "DeltaTable", root: Location) -> None:
+def check_readable(table: DeltaTable, root: Location) -> None:
     """Raise `ArchiveError` if reading the table needs a Delta feature or version that Forebay lacks."""
     protocol = table.protocol()
     unknown = set(protocol.reader_features or ()) - READER_FEATURES
@@ -48,7 +48,7 @@ def check_readable(table: "DeltaTable", root: Location) -> None:
     _refuse(unknown, root)
 
 
-def check_writable(table: "DeltaTable", root: Location) -> None:
+def check_writable(table: DeltaTable, root: Location) -> None:
     """Raise `ArchiveError` if writing to the table needs a Delta feature that Forebay does not support."""
     protocol = table.protocol()
     unknown = set(protocol.writer_features or ()) - WRITER_FEATURES
@@ -59,7 +59,7 @@ def check_writable(table: "DeltaTable", root: Location) -> None:
     _refuse(unknown, root)
 
 
-def check_removals(table: "DeltaTable", root: Location, entries: Iterable[Mapping[str, Mapping[str, Any]]]) -> None:
+def check_removals(table: DeltaTable, root: Location, entries: Iterable[Mapping[str, Mapping[str, Any]]]) -> None:
     """Raise `ArchiveError` if the table is append-only and these Delta log entries would remove rows from it."""
     if is_append_only(table) and any(entry.get("remove", {}).get("dataChange") for entry in entries):
         raise ArchiveError(f"the table {root} has delta.appendOnly: unset that property to change its rows")
@@ -76,7 +76,7 @@ def _refuse(features: set[str], root: Location) -> None:
     raise ArchiveError(f"the table {root} requires {names}, which Forebay does not support: {remedy}")
 
 
-def constraints(table: "DeltaTable") -> dict[str, str]:
+def constraints(table: DeltaTable) -> dict[str, str]:
     """Return the SQL conditions that must be true for every row, by name."""
     checks = {
         key[len(_CONSTRAINT_PREFIX) :]: condition

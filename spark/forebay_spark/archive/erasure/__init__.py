@@ -20,7 +20,7 @@ def delete_rows(
     table: str | Location,
     condition: str,
     *,
-    spark: "SparkSession | None" = None,
+    spark: SparkSession | None = None,
     dry_run: bool = False,
     force: bool = False,
 ) -> int:
@@ -106,7 +106,7 @@ def delete_rows(
     return count
 
 
-def _zone_doubts(spark: "SparkSession") -> list[str]:
+def _zone_doubts(spark: SparkSession) -> list[str]:
     zone = spark.conf.get("spark.sql.session.timeZone") or ""
     if zone.removeprefix("Etc/") in ("UTC", "GMT", "Z", "+00:00"):
         return []

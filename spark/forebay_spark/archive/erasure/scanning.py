@@ -9,7 +9,7 @@ import logging
 import pickle
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.table import TableFile
@@ -17,8 +17,7 @@ from forebay_spark.archive.tasks import INTERRUPTIONS
 from forebay_spark.errors import SparkFailedError
 from forebay_spark.storage import ArrowFiles
 
-T = TypeVar("T")
-Examine = Callable[[ArrowFiles, Sequence[TableFile]], Iterator[T]]
+type Examine[T] = Callable[[ArrowFiles, Sequence[TableFile]], Iterator[T]]
 """A function that `scan` runs on a group of the table's data files, and that yields results.
 
 It must be picklable, because it may run on an executor.

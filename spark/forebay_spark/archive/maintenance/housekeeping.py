@@ -4,7 +4,6 @@ import math
 import time
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING
 
 import pyarrow as pa  # type: ignore[import-untyped]
 
@@ -21,9 +20,7 @@ from forebay_spark.archive.parts import small_neighbors
 from forebay_spark.archive.table import OWN_NAME, TableFile, table_files, table_schema
 from forebay_spark.archive.tasks import MergeTask
 from forebay_spark.archive.upgrades import has_invalid_uri
-
-if TYPE_CHECKING:
-    from forebay_spark.runtime.locations import Location
+from forebay_spark.runtime.locations import Location
 
 ALWAYS_MERGED_BYTES = 256 << 10
 

@@ -13,7 +13,6 @@ Other jobs may write to the table meanwhile. These rules apply:
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from deltalake import DeltaTable
 
@@ -25,10 +24,8 @@ from forebay_spark.archive.files import verify_files
 from forebay_spark.archive.schemas.backfill_task import BackfillTask
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.table import TableFile, table_files, table_schema
+from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult
-
-if TYPE_CHECKING:
-    from forebay_spark.runtime.locations import Location
 
 TASKS_PER_CORE = 8
 """Number of files per executor core that a backfill rewrites before it commits the results."""

@@ -4,7 +4,7 @@ import json
 import logging
 import time
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable, Schema
@@ -24,9 +24,7 @@ from forebay_spark.archive.schemas.widening import needs_copy
 from forebay_spark.archive.table import TableFile, table_files, table_schema
 from forebay_spark.archive.tasks import INTERRUPTIONS, MergeTask, run_here
 from forebay_spark.errors import OptionError
-
-if TYPE_CHECKING:
-    from forebay_spark.runtime.locations import Location
+from forebay_spark.runtime.locations import Location
 
 log = logging.getLogger(__name__)
 

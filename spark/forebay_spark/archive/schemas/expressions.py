@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial, reduce
-from typing import Any, TypeVar
+from typing import Any
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark import TaskContext
@@ -25,8 +25,6 @@ from forebay_spark.bodies.parsing import ERROR_SEPARATOR
 from forebay_spark.bodies.values import INTEGER_BITS
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
-
-T = TypeVar("T")
 
 SETTINGS = {
     "spark.sql.ansi.enabled": "true",  # an overflow must fail, and not give another number
@@ -64,7 +62,7 @@ class RowEvaluator:
         self._violations: dict[str, Column] = {}
         self._compile()
 
-    def __call__(self, tasks: Sequence[RowTask[T]]) -> list[T]:
+    def __call__[T](self, tasks: Sequence[RowTask[T]]) -> list[T]:
         """Run the tasks as one Spark job, which evaluates the table's SQL between their read and write steps.
 
         Each task has its own partition. Raises `SparkFailedError`, `SparkCancelledError` or `SparkStoppedError`.

@@ -61,7 +61,7 @@ class TableOptions:
     may_revert: bool = False
     """Whether `schema` may reinstate an old definition that a later schema version has replaced."""
 
-    def rows(self, table: "DeltaTable", queue: str = "") -> TableRows:
+    def rows(self, table: DeltaTable, queue: str = "") -> TableRows:
         """Return the settings for converting a queue's messages to rows of the table.
 
         The columns come from the schema stored in the table, even if the job's options specify another one. Raises
@@ -69,7 +69,7 @@ class TableOptions:
         """
         return self._rules(table.metadata().configuration, table_schema(table), constraints(table), queue)
 
-    def settings(self, table: "DeltaTable | None", queues: Sequence[str], known: Collection[str] = ()) -> Settings:
+    def settings(self, table: DeltaTable | None, queues: Sequence[str], known: Collection[str] = ()) -> Settings:
         """Compute the schema and properties that the table will have once these options apply to `queues`.
 
         `table` is None if the table does not exist yet. `known` lists all queues in the table. Raises `OptionError`.
@@ -96,7 +96,7 @@ class TableOptions:
         rules = {queue: self._rules(properties, schema, conditions, queue) for queue in queues}
         return Settings(schema, properties, rules)
 
-    def longer_retention(self, table: "DeltaTable") -> dict[str, str]:
+    def longer_retention(self, table: DeltaTable) -> dict[str, str]:
         """Return the retention properties to set if the options raise the retention, or else an empty dict."""
         return self._retention_properties() if self.retention and self.retention > retention(table) else {}
 

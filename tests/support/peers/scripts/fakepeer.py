@@ -34,8 +34,6 @@ The article store is kept in memory and lives as long as the program. SIGINT or
 SIGTERM ends it; the last line is a summary: {"event": "summary", "have": [...]}.
 """
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import json

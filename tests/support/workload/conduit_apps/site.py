@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
-from typing import TypeVar
 
 from grpc.aio import AioRpcError
 
@@ -16,8 +15,6 @@ from support.common.harness import ServiceHarness
 from support.conduit.calls import AttachedClient, attached
 from support.conduit.server import FAST, ConduitProcess
 from support.workload.conduit_apps.plan import NODES
-
-T = TypeVar("T")
 
 
 class DefaultNode(ConduitProcess):
@@ -76,7 +73,7 @@ class Site:
             return self.has_restarted and is_lost(error)
         return self.has_restarted and (isinstance(error, UnavailableError) or error.reason in DETACHED_REASONS)
 
-    async def retry(self, action: Callable[[], Awaitable[T]]) -> T:
+    async def retry[T](self, action: Callable[[], Awaitable[T]]) -> T:
         """Repeat an action that a restart interrupts."""
         while True:
             try:

@@ -7,24 +7,26 @@ or ID, which ends the session, in two cases:
 - It is the same device, and has a new key.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Hashable, Sequence
 
 from forebay.protocols.conduit.access.keyring import Keyring, claimed_id
-from forebay.protocols.conduit.session.peer import PeerState
+from forebay.protocols.conduit.authenticator import Authenticator
+from forebay.protocols.conduit.device import Device
+from forebay.protocols.conduit.session.peer import Peer, PeerState
 from forebay.protocols.conduit.session.problems import ProblemKind
-from forebay.protocols.conduit.wire.messages import Accept, Close, CloseReason, Hello, KeepAlive, Open, Ping, Scout
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
-
-    from forebay.protocols.conduit.authenticator import Authenticator
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.session.session_manager import SessionManager
-    from forebay.protocols.conduit.wire.authentication import Rejection
-    from forebay.protocols.conduit.wire.messages import Message
+from forebay.protocols.conduit.session.session_manager import SessionManager
+from forebay.protocols.conduit.wire.authentication import Rejection
+from forebay.protocols.conduit.wire.messages import (
+    Accept,
+    Close,
+    CloseReason,
+    Hello,
+    KeepAlive,
+    Message,
+    Open,
+    Ping,
+    Scout,
+)
 
 MAX_HANDSHAKES = 4
 """Maximum number of source addresses from which one device with a key may have handshakes in progress."""

@@ -7,20 +7,20 @@ A signed datagram does not say which device's key has signed it. So a few candid
 - the peer ID in the datagram's first message, if that is a session message.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Hashable, Iterator, Sequence
 from copy import copy
 from ipaddress import IPv6Address, ip_address
-from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.authenticator import TAG_SIZE, sender_tag
+from forebay.protocols.conduit.authenticator import TAG_SIZE, Authenticator, sender_tag
+from forebay.protocols.conduit.device import Device
 from forebay.protocols.conduit.session.identity import read_peer_id
 from forebay.protocols.conduit.session.paths import host
 from forebay.protocols.conduit.wire.authentication import (
     OVERHEAD,
     UNKNOWN_KEY,
     WRONG_HASH,
+    DatagramVerifier,
     Rejection,
     is_signed,
     key_id_of,
@@ -29,15 +29,7 @@ from forebay.protocols.conduit.wire.authentication import (
 from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS
 from forebay.protocols.conduit.wire.header import ACCEPT, CLOSE, ID_MASK, KEEPALIVE, OPEN, SCOUT
-from forebay.protocols.conduit.wire.messages import Accept, Close, KeepAlive, Open, Scout
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterator, Sequence
-
-    from forebay.protocols.conduit.authenticator import Authenticator
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.wire.authentication import DatagramVerifier
-    from forebay.protocols.conduit.wire.messages import Message
+from forebay.protocols.conduit.wire.messages import Accept, Close, KeepAlive, Message, Open, Scout
 
 MAX_STREAMS = 64
 """Maximum number of recent restarts of one device for which replayed datagrams can be detected.

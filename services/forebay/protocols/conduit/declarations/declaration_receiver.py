@@ -1,19 +1,26 @@
 """Validates and applies the declarations of peers, singly or as transactions."""
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
 from forebay.protocols.conduit.declarations.declared_qos import merge_qos, qos_conflict, read_declared_qos
+from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
 from forebay.protocols.conduit.declarations.events import (
     DeclarationChange,
     DeclarationEvent,
     DeclarationKind,
     ResourceSpec,
 )
+from forebay.protocols.conduit.declarations.history_manager import HistoryManager
+from forebay.protocols.conduit.declarations.inbound_filter import InboundFilter
 from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations, RemoteSubscription
+from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner
 from forebay.protocols.conduit.declarations.resources import QosUser
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable
+from forebay.protocols.conduit.declarations.sample_buffer import SampleBuffer
+from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+from forebay.protocols.conduit.declarations.unicast_subscriber_slots import UnicastSubscriberSlots
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.uri.syntax import uri_error
 from forebay.protocols.conduit.wire.extras import is_durable, is_unicast, read_history
@@ -21,6 +28,8 @@ from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
     CloseReason,
     Commit,
+    Declaration,
+    Declare,
     ForgetPublisher,
     ForgetResource,
     ForgetSelection,
@@ -35,20 +44,6 @@ from forebay.protocols.conduit.wire.messages import (
     SubscriptionMode,
     TokenDeclaration,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
-    from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
-    from forebay.protocols.conduit.declarations.history_manager import HistoryManager
-    from forebay.protocols.conduit.declarations.inbound_filter import InboundFilter
-    from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable
-    from forebay.protocols.conduit.declarations.sample_buffer import SampleBuffer
-    from forebay.protocols.conduit.declarations.settings import DeclarationSettings
-    from forebay.protocols.conduit.declarations.unicast_subscriber_slots import UnicastSubscriberSlots
-    from forebay.protocols.conduit.wire.messages import Declaration, Declare
 
 DECLARING = (
     ResourceDeclaration

@@ -1,9 +1,9 @@
 """Entry point of the declaration layer: holds all local and remote declarations of a node."""
 
-from __future__ import annotations
-
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from random import Random
+from typing import NamedTuple
 
 from forebay.protocols.conduit.declarations.declaration_receiver import DeclarationReceiver, TransactionReceiver
 from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
@@ -24,39 +24,33 @@ from forebay.protocols.conduit.declarations.peer_declarations import (
     PeerDeclarations,
 )
 from forebay.protocols.conduit.declarations.queries import QueryManager
-from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner, describe_forbidden
+from forebay.protocols.conduit.declarations.resource_definer import Definition, ResourceDefiner, describe_forbidden
+from forebay.protocols.conduit.declarations.resources import IdResolver
 from forebay.protocols.conduit.declarations.retiring_resources import RetiringResources
-from forebay.protocols.conduit.declarations.routing_table import RoutingTable
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable, SampleTargets
 from forebay.protocols.conduit.declarations.sample_buffer import SampleBuffer
+from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.declarations.unicast_subscriber_slots import UnicastSubscriberSlots
 from forebay.protocols.conduit.declarations.zhe_subscriptions import ZheSubscriptions
+from forebay.protocols.conduit.device import Device
+from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
+from forebay.protocols.conduit.reliability.publisher import PublisherSettings
+from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.subscribers import Recipients, Subscription
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.messages import (
     Commit,
     Data,
     Declare,
     ForgetSubscriber,
+    NumberedMessage,
     Pull,
     Query,
     Reply,
     Result,
     ResultStatus,
+    WriteData,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
-    from random import Random
-
-    from forebay.protocols.conduit.declarations.resource_definer import Definition
-    from forebay.protocols.conduit.declarations.resources import IdResolver
-    from forebay.protocols.conduit.declarations.routing_table import SampleTargets
-    from forebay.protocols.conduit.declarations.settings import DeclarationSettings
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
-    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.subscribers import Recipients, Subscription
-    from forebay.protocols.conduit.wire.messages import NumberedMessage, WriteData
 
 
 class DeclarationRegistry:

@@ -9,19 +9,25 @@ and their resources. A program that uses the zhe C library is sent nothing from 
 peers individual declarations when they need them.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from forebay.protocols.conduit.declarations.peer_declarations import BARRIER, withdrawal_of
+from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
+from forebay.protocols.conduit.declarations.peer_declarations import BARRIER, PeerDeclarations, withdrawal_of
+from forebay.protocols.conduit.declarations.resource_definer import Definition
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable
+from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+from forebay.protocols.conduit.device import Device
+from forebay.protocols.conduit.reliability.barrier import Barrier
 from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.wire.extras import needed_for
 from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
     Commit,
+    Declaration,
     Declare,
     ForgetResource,
     ResourceDeclaration,
@@ -29,18 +35,6 @@ from forebay.protocols.conduit.wire.messages import (
     SubscriberDeclaration,
     TokenDeclaration,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-
-    from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
-    from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
-    from forebay.protocols.conduit.declarations.resource_definer import Definition
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable
-    from forebay.protocols.conduit.declarations.settings import DeclarationSettings
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.reliability.barrier import Barrier
-    from forebay.protocols.conduit.wire.messages import Declaration
 
 POLL_INTERVAL = 0.005
 """Seconds between checks whether a newly connected peer has acknowledged this node's declarations."""

@@ -3,10 +3,9 @@
 An omitted property is unspecified and conflicts with nothing.
 """
 
-from __future__ import annotations
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
+from forebay.protocols.conduit.wire.messages import Properties
 from forebay.protocols.conduit.wire.properties import (
     Durability,
     PropertyId,
@@ -14,9 +13,6 @@ from forebay.protocols.conduit.wire.properties import (
     property_value,
     read_qos,
 )
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.wire.messages import Properties
 
 
 class DeclaredQos(NamedTuple):

@@ -3,26 +3,18 @@
 Any thread may add to it. The thread that runs the node's timers carries out the queued actions.
 """
 
-from __future__ import annotations
-
 from collections import deque
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Callable, Iterable, Sequence
+from typing import Protocol
 
-from forebay.protocols.conduit.session.peer import PeerState
-from forebay.protocols.conduit.wire.extras import Extra, needed_for
-from forebay.protocols.conduit.wire.messages import Declare
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from forebay.protocols.conduit.declarations.events import DeclarationEvent
-    from forebay.protocols.conduit.reliability.barrier import Barrier
-    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.session.problems import ProblemKind
-    from forebay.protocols.conduit.subscribers import Guard
-    from forebay.protocols.conduit.wire.extras import Extras
-    from forebay.protocols.conduit.wire.messages import Declaration, Message
+from forebay.protocols.conduit.declarations.events import DeclarationEvent
+from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
+from forebay.protocols.conduit.session.peer import Peer, PeerState
+from forebay.protocols.conduit.session.problems import ProblemKind
+from forebay.protocols.conduit.subscribers import Guard
+from forebay.protocols.conduit.wire.extras import Extra, Extras, needed_for
+from forebay.protocols.conduit.wire.messages import Declaration, Declare, Message
 
 
 class DeclarationHost(Protocol):

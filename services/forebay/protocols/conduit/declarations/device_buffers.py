@@ -8,40 +8,34 @@ So this node asks the device to push each sample immediately. Permitted samples 
 them or its next period begins.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from functools import partial
 from heapq import heappop, heappush
 from itertools import count
 from math import inf
-from typing import TYPE_CHECKING
+from threading import RLock
 
+from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost
+from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
 from forebay.protocols.conduit.declarations.peer_declarations import PULLING, PUSHING
 from forebay.protocols.conduit.declarations.sample_buffer import opens_at
-from forebay.protocols.conduit.subscribers import Subscription, deliver
+from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+from forebay.protocols.conduit.device import Device
+from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
+from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.subscribers import Delivery, Subscription, deliver
 from forebay.protocols.conduit.uri.pattern import matches
 from forebay.protocols.conduit.wire.messages import (
     PERIODIC,
+    Declaration,
     Declare,
     ForgetSubscriber,
+    Period,
     Pull,
     SubscriberDeclaration,
     SubscriptionMode,
 )
-
-if TYPE_CHECKING:
-    from threading import RLock
-
-    from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost
-    from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
-    from forebay.protocols.conduit.declarations.settings import DeclarationSettings
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.subscribers import Delivery
-    from forebay.protocols.conduit.wire.messages import Declaration, Period
 
 RETRY_INTERVAL = 0.05
 """Seconds until samples are offered again to a subscriber that has refused them."""

@@ -3,14 +3,8 @@
 Samples that are published for such a subscription while its peer is away can then be reported as lost.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.uri.index import UriIndex
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.session.peer import Peer
 
 MAX_PATTERNS = 4096
 """Maximum number of URI patterns remembered for the durable subscriptions of disconnected peers.

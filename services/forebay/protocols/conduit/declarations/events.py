@@ -1,12 +1,9 @@
 """Events that report changes to local and remote declarations."""
 
-from __future__ import annotations
-
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
+from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
 
 
 class DeclarationChange(Enum):

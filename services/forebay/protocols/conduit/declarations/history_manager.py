@@ -9,33 +9,25 @@ and avoids duplicates. A replay has three steps:
 - Once the peer has acknowledged the replay, the publishers continue.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Iterator, Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
+from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
+from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
+from forebay.protocols.conduit.declarations.peer_declarations import PUSHING, RemoteSubscription
+from forebay.protocols.conduit.declarations.resource_definer import Definition
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable
 from forebay.protocols.conduit.declarations.sample_history import RetainedSamples, SampleHistory
-from forebay.protocols.conduit.subscribers import CountsMissed, Delivery, deliver
+from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+from forebay.protocols.conduit.device import Right
+from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.reliability.publisher import PublisherSettings
+from forebay.protocols.conduit.subscribers import CountsMissed, Delivery, Subscription, deliver
 from forebay.protocols.conduit.uri.pattern import matches
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.messages import Data
 from forebay.protocols.conduit.wire.properties import Durability
-
-if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
-
-    from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
-    from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
-    from forebay.protocols.conduit.declarations.peer_declarations import RemoteSubscription
-    from forebay.protocols.conduit.declarations.resource_definer import Definition
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable
-    from forebay.protocols.conduit.declarations.settings import DeclarationSettings
-    from forebay.protocols.conduit.device import Right
-    from forebay.protocols.conduit.reliability.barrier import Barrier
-    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
-    from forebay.protocols.conduit.subscribers import Subscription
 
 POLL_INTERVAL = 0.002
 """Seconds between checks for a peer's acknowledgement, or for space in a local subscriber's queue."""

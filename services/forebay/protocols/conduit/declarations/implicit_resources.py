@@ -4,17 +4,12 @@ This is needed when the samples must be buffered until a subscriber pulls them, 
 resource by ID.
 """
 
-from __future__ import annotations
-
 from collections import deque
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Sequence
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
-    from forebay.protocols.conduit.declarations.resource_definer import Definition
-    from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
+from forebay.protocols.conduit.declarations.resource_definer import Definition
+from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 
 
 class ImplicitResources:

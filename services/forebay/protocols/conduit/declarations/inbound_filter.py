@@ -3,11 +3,12 @@
 A message is refused unless a rule in this module allows it.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from forebay.protocols.conduit.declarations.peer_declarations import LATE_COMMIT
+from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
+from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
+from forebay.protocols.conduit.declarations.peer_declarations import LATE_COMMIT, PeerDeclarations
+from forebay.protocols.conduit.declarations.resources import IdResolver
+from forebay.protocols.conduit.device import Device
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.uri.pattern import matches
 from forebay.protocols.conduit.uri.syntax import MAX_URI
@@ -15,12 +16,14 @@ from forebay.protocols.conduit.wire.extras import history_property, read_history
 from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
     Data,
+    Declaration,
     Declare,
     ForgetPublisher,
     ForgetResource,
     ForgetSelection,
     ForgetSubscriber,
     ForgetToken,
+    NumberedMessage,
     PublisherDeclaration,
     Pull,
     Query,
@@ -31,16 +34,8 @@ from forebay.protocols.conduit.wire.messages import (
     SelectionDeclaration,
     SubscriberDeclaration,
     TokenDeclaration,
+    WriteData,
 )
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
-    from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
-    from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
-    from forebay.protocols.conduit.declarations.resources import IdResolver
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.wire.messages import Declaration, NumberedMessage, WriteData
 
 FORBIDDEN_QUERY = b"outside the rights of this device"
 

@@ -5,24 +5,21 @@ overflow the tables of programs that use the zhe C library. If a peer refuses a 
 peers are not affected.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.declarations.peer_declarations import OFFER_COMMIT, Offer
+from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
+from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
+from forebay.protocols.conduit.declarations.peer_declarations import (
+    OFFER_COMMIT,
+    Offer,
+    PeerDeclarations,
+    RemoteSubscription,
+)
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable
 from forebay.protocols.conduit.session.problems import ProblemKind
-from forebay.protocols.conduit.wire.messages import Commit, Declare, ResourceDeclaration, ResultStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
-    from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
-    from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations, RemoteSubscription
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable
-    from forebay.protocols.conduit.wire.messages import Result
+from forebay.protocols.conduit.wire.messages import Commit, Declare, ResourceDeclaration, Result, ResultStatus
 
 _BOUND = frozenset({ResultStatus.CONFLICT, ResultStatus.AGAIN})
 """The reply statuses that mean that a Forebay peer already uses a proposed resource ID for another URI.

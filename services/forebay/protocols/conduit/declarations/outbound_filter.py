@@ -4,15 +4,16 @@ A message is withheld unless a rule here allows it. Live samples are not checked
 ignores a device's subscription if the device may not read the sample's URI.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-from forebay.protocols.conduit.declarations.peer_declarations import withdrawal_of
+from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
+from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations, withdrawal_of
+from forebay.protocols.conduit.declarations.resources import IdResolver
+from forebay.protocols.conduit.device import Device
+from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
 from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
     Commit,
     Data,
+    Declaration,
     Declare,
     ForgetResource,
     ForgetSelection,
@@ -27,14 +28,6 @@ from forebay.protocols.conduit.wire.messages import (
     SubscriberDeclaration,
     TokenDeclaration,
 )
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
-    from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
-    from forebay.protocols.conduit.declarations.resources import IdResolver
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.reliability.item_encoder import Unnumbered
-    from forebay.protocols.conduit.wire.messages import Declaration
 
 
 class OutboundFilter:

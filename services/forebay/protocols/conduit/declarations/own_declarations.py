@@ -4,13 +4,13 @@ That is its resources (URIs with a numeric ID), selections (URI patterns with an
 subscribers.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Callable
 from itertools import count
-from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
 from forebay.protocols.conduit.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos, declared_qos_properties
+from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
 from forebay.protocols.conduit.declarations.events import (
     DeclarationChange,
     DeclarationEvent,
@@ -18,34 +18,28 @@ from forebay.protocols.conduit.declarations.events import (
     ResourceSpec,
 )
 from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
-from forebay.protocols.conduit.declarations.resource_definer import Definition
+from forebay.protocols.conduit.declarations.resource_definer import Definition, ResourceDefiner
 from forebay.protocols.conduit.declarations.resources import OWN, QosUser
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable, SampleTargets
 from forebay.protocols.conduit.errors import SettingError, UnknownDeclarationError
+from forebay.protocols.conduit.reliability.publisher import PublisherSettings
+from forebay.protocols.conduit.subscribers import Subscription
 from forebay.protocols.conduit.wire.extras import durable_property, history_property
 from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
+    Declaration,
     ForgetPublisher,
     ForgetResource,
     ForgetSelection,
     ForgetSubscriber,
     ForgetToken,
+    Period,
     PublisherDeclaration,
     SelectionDeclaration,
     SubscriberDeclaration,
     SubscriptionMode,
     TokenDeclaration,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
-    from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
-    from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable, SampleTargets
-    from forebay.protocols.conduit.reliability.publisher import PublisherSettings
-    from forebay.protocols.conduit.subscribers import Subscription
-    from forebay.protocols.conduit.wire.messages import Declaration, Period
 
 REPLAY_IDS = range(-(1 << 20), -(1 << 27), -1)
 """The IDs of the selections through which later subscriptions request their history.

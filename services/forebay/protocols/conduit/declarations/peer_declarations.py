@@ -3,16 +3,16 @@
 It also tracks which of this node's own declarations the peer has been sent.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass
 from math import inf
-from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.wire.messages import (
     PERIODIC,
     BindingDeclaration,
+    Declaration,
     ForgetResource,
     ForgetSelection,
     ForgetSubscriber,
@@ -24,11 +24,6 @@ from forebay.protocols.conduit.wire.messages import (
     SubscriptionMode,
     TokenDeclaration,
 )
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.wire.messages import Declaration
 
 PUSHING = frozenset({SubscriptionMode.PUSH, SubscriptionMode.PUSH_AND_PULL})
 """The subscription modes in which the publisher sends each sample as soon as it is written."""

@@ -1,22 +1,17 @@
 """Request/reply queries: sending them to peers, and passing those of peers to local handlers."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable, Mapping
 from itertools import count
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.common.library_log import LibraryLogger
+from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
+from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
 from forebay.protocols.conduit.errors import NotAgreedError, TooManyQueriesError
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.wire.messages import Query, Reply
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
-
-    from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
-    from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
-    from forebay.protocols.conduit.session.peer import Peer
 
 HANDLER_FAILED = "a handler failed"
 """The error text that the requester of a query gets if a local query handler has failed.

@@ -4,33 +4,27 @@ If two nodes define the same ID concurrently, the lower peer ID wins. The loser 
 then either agrees with the winner, picks another ID (if the ID was chosen automatically), or reports a conflict.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable
 from heapq import heapify, heappop, heappush
 from itertools import count
 from math import inf
-from typing import TYPE_CHECKING
+from random import Random
 
 from forebay.protocols.conduit.declarations.declared_qos import declared_qos_properties
+from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
 from forebay.protocols.conduit.declarations.events import (
     DeclarationChange,
     DeclarationEvent,
     DeclarationKind,
     ResourceSpec,
 )
+from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
 from forebay.protocols.conduit.declarations.resources import OWN
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable
+from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.wire.extras import unicast_property
 from forebay.protocols.conduit.wire.messages import Commit, ForgetResource, ResourceDeclaration, ResultStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from random import Random
-
-    from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
-    from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable
-    from forebay.protocols.conduit.declarations.settings import DeclarationSettings
-    from forebay.protocols.conduit.session.peer import Peer
 
 MAX_COMMITS = 128
 """Maximum number of resource definitions that this node negotiates with its peers at one time.

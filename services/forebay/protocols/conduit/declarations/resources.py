@@ -1,19 +1,14 @@
 """Tables that map numeric IDs to URIs, and record the quality of service (QoS) used with each ID."""
 
-from __future__ import annotations
-
 from binascii import crc32
+from collections.abc import Collection, Hashable, Iterator, Mapping
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.protocols.conduit.declarations.declared_qos import UNSPECIFIED_QOS, DeclaredQos, merge_qos, qos_conflict
+from forebay.protocols.conduit.declarations.events import DeclarationKind, ResourceSpec
 from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.wire.properties import Durability
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Hashable, Iterator, Mapping
-
-    from forebay.protocols.conduit.declarations.events import DeclarationKind, ResourceSpec
 
 OWN = -1
 """The index that stands for this node when recording which node has declared something.

@@ -5,18 +5,14 @@ peer would then no longer know their URI, and would discard them. A local subscr
 the same reason.
 """
 
-from __future__ import annotations
-
 from math import inf
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost
-    from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
-    from forebay.protocols.conduit.declarations.resource_definer import Definition
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable
-    from forebay.protocols.conduit.reliability.barrier import Barrier
-    from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost
+from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
+from forebay.protocols.conduit.declarations.resource_definer import Definition
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable
+from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.session.peer import Peer
 
 POLL_INTERVAL = 0.02
 """Seconds between checks for the peers' acknowledgements."""

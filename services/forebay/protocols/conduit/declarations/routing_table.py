@@ -1,30 +1,22 @@
 """The routing table: finds the local and remote subscriptions that match a sample."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Mapping, Sequence
 from math import inf
 from threading import RLock
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 from forebay.protocols.conduit.declarations.durable_patterns import DurablePatterns
-from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
+from forebay.protocols.conduit.declarations.events import ResourceSpec
+from forebay.protocols.conduit.declarations.peer_declarations import PUSHING, PeerDeclarations, RemoteSubscription
 from forebay.protocols.conduit.declarations.resources import OWN, IdResolver, QosUsage
 from forebay.protocols.conduit.reliability.discards import LOCAL
-from forebay.protocols.conduit.subscribers import Recipients
+from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.subscribers import Recipients, Subscription
 from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.uri.pattern import matches
 from forebay.protocols.conduit.uri.syntax import uri_error
-from forebay.protocols.conduit.wire.messages import Data, SubscriptionMode
+from forebay.protocols.conduit.wire.messages import Data, SubscriptionMode, WriteData
 from forebay.protocols.conduit.wire.properties import Durability
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from forebay.protocols.conduit.declarations.events import ResourceSpec
-    from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations, RemoteSubscription
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.subscribers import Subscription
-    from forebay.protocols.conduit.wire.messages import WriteData
 
 
 class HasResourceId(Protocol):

@@ -1,19 +1,11 @@
 """Buffers samples for the pull and periodic subscriptions of peers."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.declarations.peer_declarations import PULLING
-from forebay.protocols.conduit.wire.messages import Data, SubscriptionMode
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
-    from forebay.protocols.conduit.declarations.peer_declarations import RemoteSubscription
-    from forebay.protocols.conduit.wire.messages import Period
+from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
+from forebay.protocols.conduit.declarations.peer_declarations import PULLING, RemoteSubscription
+from forebay.protocols.conduit.wire.messages import Data, Period, SubscriptionMode
 
 
 class SampleBuffer:

@@ -1,17 +1,11 @@
 """Bounded stores of recent samples: the history of one resource, and the histories of persistent resources."""
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable, Sequence
 from itertools import islice
-from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.uri.index import UriIndex
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 
 
 class SampleHistory:

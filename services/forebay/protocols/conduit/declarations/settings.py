@@ -1,7 +1,5 @@
 """Limits and timeouts of the declaration layer."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from forebay.protocols.conduit.errors import SettingError

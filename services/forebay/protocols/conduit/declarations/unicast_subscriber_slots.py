@@ -5,23 +5,16 @@ same time, or if they existed before the publisher. The lowest peer ID then wins
 choice.
 """
 
-from __future__ import annotations
-
+from collections.abc import Iterable
 from math import inf
-from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind
-from forebay.protocols.conduit.declarations.peer_declarations import LATE_COMMIT
+from forebay.protocols.conduit.declarations.peer_declarations import LATE_COMMIT, RemoteSubscription
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
 from forebay.protocols.conduit.wire.messages import Result, ResultStatus
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
-    from forebay.protocols.conduit.declarations.peer_declarations import RemoteSubscription
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable
-    from forebay.protocols.conduit.session.peer import Peer
 
 TIE_BREAK_WINDOW = 1.0
 """Seconds during which the subscriber of a single-subscriber resource can still be replaced.

@@ -11,22 +11,15 @@ it may publish:
 zhe ignores the withdrawal of a subscription, so each one lasts until the session ends.
 """
 
-from __future__ import annotations
+from collections.abc import Iterable
 
-from typing import TYPE_CHECKING
-
-from forebay.protocols.conduit.declarations.peer_declarations import Offer
+from forebay.protocols.conduit.declarations.offers import Offers
+from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
+from forebay.protocols.conduit.declarations.peer_declarations import Offer, PeerDeclarations
 from forebay.protocols.conduit.declarations.resources import RESERVED_RIDS
+from forebay.protocols.conduit.declarations.routing_table import RoutingTable
 from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.wire.messages import SubscriberDeclaration
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable
-
-    from forebay.protocols.conduit.declarations.offers import Offers
-    from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
-    from forebay.protocols.conduit.declarations.peer_declarations import PeerDeclarations
-    from forebay.protocols.conduit.declarations.routing_table import RoutingTable
 
 
 class ZheSubscriptions:

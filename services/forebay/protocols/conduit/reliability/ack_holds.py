@@ -1,13 +1,9 @@
 """Withholds a conduit's acknowledgements while a subscriber stores the samples that they cover."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.wire.messages import Acknowledgement
+from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.wire.messages import Acknowledgement
 
 
 @dataclass(eq=False)

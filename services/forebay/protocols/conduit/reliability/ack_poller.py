@@ -3,14 +3,10 @@
 A receiver normally acknowledges samples only when it is asked to, or when it notices that some are missing.
 """
 
-from __future__ import annotations
-
 from math import inf
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.reliability.settings import ConduitSettings
-    from forebay.protocols.congestion import CongestionController
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
+from forebay.protocols.congestion import CongestionController
 
 REQUESTS_PER_WINDOW = 4
 """How often the sender asks for an acknowledgement per transmit window (`window_bytes`) of data."""

@@ -3,18 +3,12 @@
 Data that is written later is not awaited, so a barrier also works on channels that never become idle.
 """
 
-from __future__ import annotations
+from collections.abc import Collection, Container, Iterable
 
-from typing import TYPE_CHECKING
-
+from forebay.protocols.conduit.reliability.publisher import Write
+from forebay.protocols.conduit.reliability.transmit import TransmitConduit
 from forebay.protocols.conduit.reliability.waiters import Obstacle
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Container, Iterable
-
-    from forebay.protocols.conduit.reliability.publisher import Write
-    from forebay.protocols.conduit.reliability.transmit import TransmitConduit
-    from forebay.protocols.conduit.reliability.writer import ConduitWriter
+from forebay.protocols.conduit.reliability.writer import ConduitWriter
 
 
 class Barrier:

@@ -1,7 +1,5 @@
 """Detects a network path that drops large datagrams but passes small ones, such as a tunnel with a hidden MTU."""
 
-from __future__ import annotations
-
 from math import inf
 
 from forebay.protocols.conduit.reliability.settings import SAFE_DATAGRAM_BYTES

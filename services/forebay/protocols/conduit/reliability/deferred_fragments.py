@@ -7,8 +7,6 @@ fragment cannot be split once it has a sequence number. So every fragment is sma
 sequence number.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from forebay.protocols.conduit.wire.encoder import encode

@@ -4,14 +4,10 @@ The receiving node reports such samples in its acknowledgements. The publishing 
 receivers to tell the publisher which samples reached nobody.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
+from collections.abc import Callable, Iterable, Set
 from operator import itemgetter
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Set
+from typing import NamedTuple
 
 MAX_RANGES = 8192
 """Maximum number of ranges in a `RangeSet`.

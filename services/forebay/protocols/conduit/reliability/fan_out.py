@@ -3,23 +3,15 @@
 If a channel is full, the publisher's congestion policy decides whether to wait, drop, spill or fail.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Mapping, Sequence
 from math import inf
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any
 
 from forebay.protocols.conduit.errors import WindowFullError
-from forebay.protocols.conduit.reliability.publisher import MAX_BLOCKED, Congestion, Write
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
-    from forebay.protocols.conduit.reliability.item_encoder import ItemEncoder
-    from forebay.protocols.conduit.reliability.publisher import Publisher
-    from forebay.protocols.conduit.reliability.receipts import Origin
-    from forebay.protocols.conduit.reliability.writer import ConduitWriter
-
-T = TypeVar("T")
+from forebay.protocols.conduit.reliability.item_encoder import ItemEncoder
+from forebay.protocols.conduit.reliability.publisher import MAX_BLOCKED, Congestion, Publisher, Write
+from forebay.protocols.conduit.reliability.receipts import Origin
+from forebay.protocols.conduit.reliability.writer import ConduitWriter
 
 
 class FanOut:
@@ -48,7 +40,7 @@ class FanOut:
         self.writers = writers
         self.origin = origin
 
-    def check(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
+    def check[T](self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
         """Return whether any of these samples or messages may have to be split into fragments on some channel.
 
         Raises `SampleTooLargeError` if one cannot be sent at all.
@@ -77,7 +69,7 @@ class FanOut:
             publisher.congested(write, samples[write.written :], self.conduit, spill)
         return write
 
-    def write(
+    def write[T](
         self, encoder: ItemEncoder[T], items: Sequence[T], now: float, deadline: float = inf, *, reliable: bool
     ) -> Write:
         """Write samples or messages to all of the outgoing channels, and return a `Write` that tracks the progress.
@@ -126,10 +118,10 @@ class FanOut:
         publisher.dropped += 1
         return written + 1
 
-    def _accepts(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
+    def _accepts[T](self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
         return all(writer.accepts(self._aliases.get(writer, encoder), items) for writer in self.writers)
 
-    def _put(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, position: int, *, large: bool) -> int:
+    def _put[T](self, encoder: ItemEncoder[T], items: Sequence[T], now: float, position: int, *, large: bool) -> int:
         """Write samples or messages to all channels, and return how many were written.
 
         Writing stops at the first one that does not fit into the transmit window of every channel.

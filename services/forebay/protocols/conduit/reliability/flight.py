@@ -1,16 +1,9 @@
 """The datagrams of one conduit that are in flight, as ranges of sequence numbers."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Sequence
 
-from forebay.protocols.congestion import LossDetector
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-
-    from forebay.protocols.congestion import CongestionController
+from forebay.protocols.congestion import CongestionController, LossDetector
 
 Span = tuple[int, int]
 """A half-open range of sequence numbers, as (first, stop). Unlike on the wire, they do not wrap around."""

@@ -1,30 +1,20 @@
 """Fragmentation of outgoing samples that are larger than a datagram, one sample at a time per conduit."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
+from collections.abc import Sequence
 from itertools import accumulate
-from typing import TYPE_CHECKING, TypeVar
 
 from forebay.protocols.conduit.errors import SampleTooLargeError
 from forebay.protocols.conduit.reliability.deferred_fragments import DeferredFragment, DeferredSeries
-from forebay.protocols.conduit.reliability.item_encoder import MESSAGE_ENCODER
+from forebay.protocols.conduit.reliability.item_encoder import MESSAGE_ENCODER, ItemEncoder
+from forebay.protocols.conduit.reliability.sequence_space import SequenceSpace
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.extension_codec import fragment_marker
 from forebay.protocols.conduit.wire.fragments import split_payload
-from forebay.protocols.conduit.wire.messages import MIN_RUN_CHUNK_BYTES, Data
+from forebay.protocols.conduit.wire.messages import MIN_RUN_CHUNK_BYTES, Data, WriteData
 from forebay.protocols.conduit.wire.samples import encode_samples
 from forebay.protocols.conduit.wire.vle import vle_size
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.protocols.conduit.reliability.item_encoder import ItemEncoder
-    from forebay.protocols.conduit.reliability.sequence_space import SequenceSpace
-    from forebay.protocols.conduit.reliability.settings import ConduitSettings
-    from forebay.protocols.conduit.wire.messages import WriteData
-
-T = TypeVar("T")
 
 
 class Fragmenter:
@@ -87,7 +77,7 @@ class Fragmenter:
         """Discard the remaining fragments of the current sample, because no receiver is left."""
         self._series = None
 
-    def is_large(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
+    def is_large[T](self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
         """Return whether any item exceeds the preferred datagram size, and so may have to be split into fragments.
 
         Raises `SampleTooLargeError` if one cannot be sent at all.
@@ -99,7 +89,7 @@ class Fragmenter:
             self._check(encoder, item)
         return True
 
-    def fits(self, encoder: ItemEncoder[T], item: T) -> bool:
+    def fits[T](self, encoder: ItemEncoder[T], item: T) -> bool:
         """Return whether an item is sent in one datagram."""
         size = encoder.largest([item], self._numbers.nbytes)
         if size <= self._preferred or size > self._limit:
@@ -138,7 +128,7 @@ class Fragmenter:
             self._series = None
         return taken
 
-    def _check(self, encoder: ItemEncoder[T], item: T) -> None:
+    def _check[T](self, encoder: ItemEncoder[T], item: T) -> None:
         size = encoder.largest([item], self._numbers.nbytes)
         if size <= self._limit:
             return

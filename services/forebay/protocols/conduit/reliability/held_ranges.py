@@ -3,8 +3,6 @@
 The receiver lists these ranges in its selective acknowledgements, so that the sender does not retransmit them.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 
 from forebay.protocols.conduit.wire.messages import MAX_HELD_RANGES

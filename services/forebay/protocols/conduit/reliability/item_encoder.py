@@ -1,47 +1,49 @@
 """Encoders that turn written items (payloads or messages) into numbered wire messages."""
 
-from __future__ import annotations
+from collections.abc import Sequence
+from typing import Protocol
 
-from typing import TYPE_CHECKING, Protocol, TypeVar
-
+from forebay.protocols.conduit.reliability.sequence_space import SequenceSpace
 from forebay.protocols.conduit.wire.encoder import encode
-from forebay.protocols.conduit.wire.messages import Data, WriteData
+from forebay.protocols.conduit.wire.messages import (
+    BatchData,
+    ConduitClose,
+    Data,
+    Declare,
+    Migrate,
+    Pull,
+    Query,
+    Reply,
+    WriteData,
+)
 from forebay.protocols.conduit.wire.samples import encode_samples
 from forebay.protocols.conduit.wire.vle import id_to_wire, vle_size
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
+type Unnumbered = BatchData | ConduitClose | Data | Declare | Migrate | Pull | Query | Reply | WriteData
+"""The type of a message that has yet to be given its sequence number.
 
-    from forebay.protocols.conduit.reliability.sequence_space import SequenceSpace
-    from forebay.protocols.conduit.wire.messages import BatchData, ConduitClose, Declare, Migrate, Pull, Query, Reply
-
-    type Unnumbered = BatchData | ConduitClose | Data | Declare | Migrate | Pull | Query | Reply | WriteData
-    """The type of a message that has yet to be given its sequence number.
-
-    The encoder assigns the number when it writes the message to a channel.
-    """
-
-T_contra = TypeVar("T_contra", contravariant=True)
+The encoder assigns the number when it writes the message to a channel.
+"""
 
 
-class ItemEncoder(Protocol[T_contra]):
+class ItemEncoder[T](Protocol):
     """Turns items that are written to a channel, such as sample payloads, into encoded wire messages.
 
     Encoding the same item twice must give the same bytes, except for the sequence number.
     """
 
-    def encode(self, first: int, numbers: SequenceSpace, items: Sequence[T_contra]) -> list[bytes]:
+    def encode(self, first: int, numbers: SequenceSpace, items: Sequence[T]) -> list[bytes]:
         """Encode each item as a wire message, with consecutive sequence numbers starting at `first`.
 
         `first` is an unbounded number. `numbers` defines where sequence numbers wrap around on the wire.
         """
         ...
 
-    def largest(self, items: Sequence[T_contra], number: int) -> int:
+    def largest(self, items: Sequence[T], number: int) -> int:
         """Return the encoded size in bytes of the largest item. `number` is the size of a sequence number in bytes."""
         ...
 
-    def message(self, item: T_contra) -> Data | WriteData | None:
+    def message(self, item: T) -> Data | WriteData | None:
         """Return `item` as a sample message that can be split into fragments, or None if it cannot be split.
 
         The message has no sequence number yet.

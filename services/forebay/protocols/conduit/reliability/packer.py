@@ -1,15 +1,10 @@
 """Packing of several messages into one datagram, within a latency budget."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.wire import header
 from forebay.protocols.conduit.wire.vle import MORE
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 class Packer:

@@ -1,22 +1,14 @@
 """Defines publishers, their policies for a full transmit window, and the progress of each write."""
 
-from __future__ import annotations
-
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from enum import Enum
 from math import inf
-from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.errors import WindowFullError
+from forebay.protocols.conduit.errors import ConduitError, WindowFullError
 from forebay.protocols.conduit.reliability.discards import RangeSet
 from forebay.protocols.conduit.reliability.item_encoder import SampleEncoder
 from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.protocols.conduit.errors import ConduitError
-
 
 MAX_BLOCKED = 1024
 """Maximum writes waiting for window space on one conduit. Further publisher writes raise an error."""

@@ -1,21 +1,16 @@
 """Tracks which outgoing channels carry a publisher's samples, and whether they are acknowledged."""
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Sequence
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.reliability.fan_out import FanOut
+from forebay.protocols.conduit.reliability.publisher import Publisher, Write
+from forebay.protocols.conduit.reliability.transmit import TransmitConduit
 from forebay.protocols.conduit.reliability.waiters import Obstacle
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.protocols.conduit.reliability.fan_out import FanOut
-    from forebay.protocols.conduit.reliability.publisher import Publisher, Write
-    from forebay.protocols.conduit.reliability.transmit import TransmitConduit
-    from forebay.protocols.conduit.reliability.writer import ConduitWriter
+from forebay.protocols.conduit.reliability.writer import ConduitWriter
 
 MAX_HELD = 1024
 """Maximum number of writes that are queued for a publisher which cannot send yet.

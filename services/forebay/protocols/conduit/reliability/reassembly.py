@@ -1,21 +1,15 @@
 """Reassembly of fragmented samples, with a memory limit per peer."""
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable
 from math import inf
 from threading import Lock
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.wire.fragments import IncompleteSample, Reassembler
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.settings import NodeSettings
-    from forebay.protocols.conduit.wire.messages import Data, Fragment, WriteData
-
+from forebay.protocols.conduit.wire.messages import Data, Fragment, WriteData
 
 MAX_LOSSES = 1024
 """Maximum number of reports about incomplete fragmented samples that wait to be passed on.

@@ -4,19 +4,13 @@ A reliable sample counts as received only when the peer acknowledges it. If the 
 counts as lost.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from forebay.protocols.conduit.reliability.discards import LOCAL
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from forebay.protocols.conduit.reliability.discards import DiscardTally, Range
-    from forebay.protocols.conduit.reliability.publisher import Publisher
+from forebay.protocols.conduit.reliability.discards import LOCAL, DiscardTally, Range
+from forebay.protocols.conduit.reliability.publisher import Publisher
 
 MAX_FORFEITS = 256
 """Maximum number of loss records that a channel keeps.

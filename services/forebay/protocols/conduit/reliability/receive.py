@@ -1,29 +1,24 @@
 """Receiver side of one conduit of one peer: ordering, gap detection and acknowledgements."""
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from math import inf
 from threading import Lock
-from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 from forebay.protocols.conduit.reliability.discards import RangeSet
 from forebay.protocols.conduit.reliability.held_ranges import HeldRanges
+from forebay.protocols.conduit.reliability.sequence_space import SequenceSpace
 from forebay.protocols.conduit.reliability.settings import DEFAULT_REORDER_SAMPLES, GROWN_WINDOW_BYTES
 from forebay.protocols.conduit.wire.messages import (
     MAX_DISCARDED_RANGES,
     MAX_HELD_RANGES,
     AckNack,
+    Acknowledgement,
     BatchData,
     Declare,
     DiscardAck,
     SelectiveAck,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.protocols.conduit.reliability.sequence_space import SequenceSpace
-    from forebay.protocols.conduit.wire.messages import Acknowledgement
 
 MASK_BITS = 32
 """Number of bits in the bitmap of a retransmission request.
@@ -56,9 +51,6 @@ class Numbered(Protocol):
     def number(self) -> int:
         """The message's sequence number as it appears on the wire, where it wraps around."""
         ...
-
-
-T = TypeVar("T", bound=Numbered)
 
 
 class AckReply(NamedTuple):
@@ -228,7 +220,7 @@ class ReceiveConduit:
         """
         return not self.synched or self._numbers.distance(number, self.expected) <= 0
 
-    def arrive(self, samples: Sequence[T]) -> list[T]:
+    def arrive[T: Numbered](self, samples: Sequence[T]) -> list[T]:
         """Take newly arrived reliable samples, and return the samples that can now be delivered in order.
 
         Samples after a gap are buffered. Call `accept` after delivering the result.
@@ -336,7 +328,7 @@ class ReceiveConduit:
         for sample in refused:
             self._buffer(sample)
 
-    def fresh(self, samples: Sequence[T]) -> list[T]:
+    def fresh[T: Numbered](self, samples: Sequence[T]) -> list[T]:
         """Filter newly arrived unreliable samples, and return the ones to deliver.
 
         Duplicates and samples that arrive after a later one are left out.

@@ -1,11 +1,10 @@
 """Receiver side of all conduits: passes numbered messages from peers to subscribers and to the declaration layer."""
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from itertools import islice
 from math import inf
-from typing import TYPE_CHECKING, Protocol, cast
+from typing import Protocol, cast
 
 from forebay.protocols.conduit.reliability.ack_holds import AckHolds, Hold
 from forebay.protocols.conduit.reliability.discards import Discard
@@ -19,11 +18,14 @@ from forebay.protocols.conduit.reliability.settings import (
 )
 from forebay.protocols.conduit.reliability.withdrawals import Withdrawals
 from forebay.protocols.conduit.session.identity import session_incarnation
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.session.problems import ProblemKind, Report
-from forebay.protocols.conduit.subscribers import Delivery, may_overflow, offer, take_or_discard
+from forebay.protocols.conduit.settings import NodeSettings
+from forebay.protocols.conduit.subscribers import Delivery, Guard, Recipients, may_overflow, offer, take_or_discard
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.messages import (
     AckNack,
+    Acknowledgement,
     BatchData,
     CloseReason,
     ConduitClose,
@@ -32,18 +34,12 @@ from forebay.protocols.conduit.wire.messages import (
     Fragment,
     FragmentRun,
     Migrate,
+    NumberedMessage,
     SelectiveAck,
+    Synch,
     WriteData,
 )
 from forebay.protocols.conduit.wire.runs import read_fragment_run, read_sample_run
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable, Sequence
-
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.settings import NodeSettings
-    from forebay.protocols.conduit.subscribers import Guard, Recipients
-    from forebay.protocols.conduit.wire.messages import Acknowledgement, NumberedMessage, Synch
 
 
 class MessageSink(Protocol):

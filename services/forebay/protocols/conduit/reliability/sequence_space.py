@@ -1,7 +1,5 @@
 """Sequence number arithmetic. Numbers wrap on the wire and are unbounded inside the sender."""
 
-from __future__ import annotations
-
 from forebay.protocols.conduit.wire.vle import vle_size
 
 

@@ -1,7 +1,5 @@
 """Settings of a single conduit: window, packing and retransmission."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, fields
 from typing import Any
 

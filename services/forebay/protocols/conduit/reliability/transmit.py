@@ -11,37 +11,28 @@
   lost.
 """
 
-from __future__ import annotations
-
 from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from threading import RLock
+from typing import NamedTuple
 
 from forebay.protocols.conduit.reliability.ack_poller import AckPoller
 from forebay.protocols.conduit.reliability.datagram_size import DatagramSize
 from forebay.protocols.conduit.reliability.flight import Flight
 from forebay.protocols.conduit.reliability.fragmenter import Fragmenter
+from forebay.protocols.conduit.reliability.item_encoder import ItemEncoder
 from forebay.protocols.conduit.reliability.packer import Packer, with_ack_request
 from forebay.protocols.conduit.reliability.receipts import Origin, OriginLog
 from forebay.protocols.conduit.reliability.sequence_space import SequenceSpace
 from forebay.protocols.conduit.reliability.settings import GROWN_WINDOW_SAMPLES, SAFE_DATAGRAM_BYTES, ConduitSettings
 from forebay.protocols.conduit.reliability.transmit_window import TransmitWindow
 from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.wire.encoder import conduit_marker, encode_synch
 from forebay.protocols.conduit.wire.framing import MAX_FRAME
-from forebay.protocols.conduit.wire.messages import AckNack, DiscardAck, SelectiveAck, Synch
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-    from threading import RLock
-
-    from forebay.protocols.conduit.reliability.item_encoder import ItemEncoder
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.wire.messages import Acknowledgement
-    from forebay.protocols.congestion import CongestionController
-
-
-T = TypeVar("T")
+from forebay.protocols.conduit.wire.messages import AckNack, Acknowledgement, DiscardAck, SelectiveAck, Synch
+from forebay.protocols.congestion import CongestionController
 
 ENCODE_BATCH = 256
 MAX_EAGER_BYTES = 48 << 10
@@ -344,7 +335,7 @@ class TransmitConduit:
             # The other half is for conduit markers and retransmissions.
             return self.window.freed_by(min(self._path.allowance(now) // 2, MAX_EAGER_BYTES))
 
-    def write(
+    def write[T](
         self,
         encoder: ItemEncoder[T],
         items: Sequence[T],
@@ -385,7 +376,7 @@ class TransmitConduit:
             self.drain()
         return written
 
-    def write_one(
+    def write_one[T](
         self,
         encoder: ItemEncoder[T],
         item: T,
@@ -448,14 +439,14 @@ class TransmitConduit:
             # Nothing can follow the last datagram of a fixed window, so only a SYNCH would reveal its loss.
             self._synch_when_sent = not self.window.grows
 
-    def send(self, encoder: ItemEncoder[T], items: Sequence[T], now: float) -> None:
+    def send[T](self, encoder: ItemEncoder[T], items: Sequence[T], now: float) -> None:
         """Send unreliable samples."""
         if self.members and not self.suspended:
             messages = encoder.encode(self._unreliable, self.numbers, items)
             self._unreliable += len(items)
             self._packer.add(messages, now, self._flight_time())
 
-    def send_one(self, encoder: ItemEncoder[T], item: T, now: float) -> None:
+    def send_one[T](self, encoder: ItemEncoder[T], item: T, now: float) -> None:
         """Send one sample or message unreliably, split into fragments if it is too large for a datagram.
 
         All fragments are sent at once. If one fragment is lost, the whole item is lost.

@@ -1,34 +1,25 @@
 """Sender side of all conduits: those to the multicast group, and those to single peers."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from math import inf
+from random import Random
 from threading import RLock
-from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.errors import UnknownPeerError
-from forebay.protocols.conduit.reliability.receipts import DeliveryLoss
-from forebay.protocols.conduit.reliability.transmit import Link, TransmitConduit
+from forebay.protocols.conduit.reliability.publisher import Publisher
+from forebay.protocols.conduit.reliability.receipts import DeliveryLoss, Origin
+from forebay.protocols.conduit.reliability.settings import ConduitSettings
+from forebay.protocols.conduit.reliability.transmit import Link, OutgoingDatagram, TransmitConduit
 from forebay.protocols.conduit.reliability.writer import ConduitWriter
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.session.problems import ProblemKind, Report
+from forebay.protocols.conduit.settings import NodeSettings
 from forebay.protocols.conduit.wire.authentication import OVERHEAD
 from forebay.protocols.conduit.wire.extras import Extra
-from forebay.protocols.conduit.wire.messages import DiscardAck
+from forebay.protocols.conduit.wire.messages import Acknowledgement, DiscardAck
 from forebay.protocols.congestion import CongestionController
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
-    from random import Random
-
-    from forebay.protocols.conduit.reliability.publisher import Publisher
-    from forebay.protocols.conduit.reliability.receipts import Origin
-    from forebay.protocols.conduit.reliability.settings import ConduitSettings
-    from forebay.protocols.conduit.reliability.transmit import OutgoingDatagram
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.settings import NodeSettings
-    from forebay.protocols.conduit.wire.messages import Acknowledgement
 
 CLOSING = "the peer was closing, and did not take them"
 

@@ -1,16 +1,12 @@
 """The transmit window: the reliable samples that are written but not yet acknowledged."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
+from collections.abc import Sequence
 from itertools import accumulate
 from math import inf
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from forebay.protocols.conduit.reliability.deferred_fragments import DeferredFragment
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 
 class TransmitWindow:

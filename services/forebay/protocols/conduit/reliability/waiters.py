@@ -3,15 +3,11 @@
 When the counter advances, only the callbacks whose value it has reached are called.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
+from collections.abc import Callable
 from itertools import count
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from typing import NamedTuple
 
 
 class Waiters:

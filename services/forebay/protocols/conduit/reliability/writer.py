@@ -1,25 +1,16 @@
 """Writes to one outgoing channel, and queues the writes that do not fit into its transmit window."""
 
-from __future__ import annotations
-
-from collections import deque
+from collections import Counter, deque
+from collections.abc import Callable, Sequence
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from forebay.protocols.conduit.errors import SampleTooLargeError
 from forebay.protocols.conduit.reliability.discards import Attempt
-from forebay.protocols.conduit.reliability.publisher import Write
-
-if TYPE_CHECKING:
-    from collections import Counter
-    from collections.abc import Callable, Sequence
-
-    from forebay.protocols.conduit.reliability.item_encoder import ItemEncoder
-    from forebay.protocols.conduit.reliability.publisher import Publisher
-    from forebay.protocols.conduit.reliability.receipts import Origin
-    from forebay.protocols.conduit.reliability.transmit import TransmitConduit
-
-T = TypeVar("T")
+from forebay.protocols.conduit.reliability.item_encoder import ItemEncoder
+from forebay.protocols.conduit.reliability.publisher import Publisher, Write
+from forebay.protocols.conduit.reliability.receipts import Origin
+from forebay.protocols.conduit.reliability.transmit import TransmitConduit
 
 
 class _Blocked(NamedTuple):
@@ -99,7 +90,7 @@ class ConduitWriter:
         window = self.conduit.window
         return not self.blocked and samples <= window.free_samples and nbytes <= window.free_bytes
 
-    def capacity_for(self, encoder: ItemEncoder[T], items: Sequence[T], *, large: bool) -> int:
+    def capacity_for[T](self, encoder: ItemEncoder[T], items: Sequence[T], *, large: bool) -> int:
         """Return how many of these items, from the first, the channel is certain to accept now.
 
         The last of them may be a large sample whose fragments have to wait for space in the transmit window.
@@ -118,15 +109,15 @@ class ConduitWriter:
                 return count
         return len(fitting)
 
-    def check(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
+    def check[T](self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
         """Return whether any item needs fragmentation. Raises `SampleTooLargeError` if one cannot be sent at all."""
         return self.conduit.fragmenter.is_large(encoder, items)
 
-    def fitting(self, encoder: ItemEncoder[T], items: Sequence[T]) -> Sequence[T]:
+    def fitting[T](self, encoder: ItemEncoder[T], items: Sequence[T]) -> Sequence[T]:
         """Return the items that are not too large to send."""
         return items if self.accepts(encoder, items) else [item for item in items if self.accepts(encoder, [item])]
 
-    def accepts(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
+    def accepts[T](self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
         """Return whether no item is too large to send."""
         try:
             self.check(encoder, items)
@@ -134,7 +125,7 @@ class ConduitWriter:
             return False
         return True
 
-    def put(
+    def put[T](
         self,
         encoder: ItemEncoder[T],
         items: Sequence[T],
@@ -159,7 +150,7 @@ class ConduitWriter:
                 return at - position
         return len(items)
 
-    def write(
+    def write[T](
         self,
         encoder: ItemEncoder[T],
         items: Sequence[T],
@@ -196,7 +187,7 @@ class ConduitWriter:
             self._blocked.append(_Blocked(write, resume, origin))
         return write
 
-    def send(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, *, large: bool) -> None:
+    def send[T](self, encoder: ItemEncoder[T], items: Sequence[T], now: float, *, large: bool) -> None:
         """Send samples or messages without acknowledgement or retransmission.
 
         `large` says whether any of them needs fragmentation, as returned by `check`.

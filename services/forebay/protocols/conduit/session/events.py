@@ -1,12 +1,8 @@
 """Events that report peers connecting and disconnecting."""
 
-from __future__ import annotations
-
+from collections.abc import Hashable
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable
+from typing import NamedTuple
 
 
 class PeerChange(Enum):

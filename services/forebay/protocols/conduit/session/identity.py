@@ -9,14 +9,8 @@ message is a duplicate or delayed, or whether the peer has lost its session and 
 The fields are vendor-specific properties, which other implementations of the protocol ignore.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
+from forebay.protocols.conduit.wire.messages import Properties
 from forebay.protocols.conduit.wire.properties import property_value
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.wire.messages import Properties
 
 PEER_ID = 33
 """The ID of the property that carries the sender's peer ID in a discovery message (SCOUT)."""

@@ -17,18 +17,12 @@ A peer may also contact two addresses of this host from one socket. The same tes
 source address of this node's replies.
 """
 
-from __future__ import annotations
+from collections.abc import Hashable
+from typing import Protocol
 
-from typing import TYPE_CHECKING, Protocol
-
-from forebay.protocols.conduit.session.peer import PathCheck
+from forebay.protocols.conduit.session.peer import PathCheck, Peer
+from forebay.protocols.conduit.session.settings import SessionSettings
 from forebay.protocols.conduit.wire.locators import Locator
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable
-
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.session.settings import SessionSettings
 
 PINGS_PER_INTERVAL = 8
 """Number of PINGs that a path check sends within `open_interval`, so that random loss rarely fails it."""

@@ -1,25 +1,18 @@
 """Per-peer session state, and the table that finds peers by index, ID or address."""
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass
 from enum import Enum
 from math import inf
 from threading import Lock
-from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.device import Device
 from forebay.protocols.conduit.session.settings import KEEPALIVES_PER_LEASE
 from forebay.protocols.conduit.slots import Slots
-from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, NO_EXTRAS, Extra
+from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, NO_EXTRAS, Extra, Extras
 from forebay.protocols.conduit.wire.locators import Locator
 from forebay.protocols.congestion import CongestionController
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterator
-
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.wire.extras import Extras
 
 PROGRESS_SECONDS = 1.0
 MAX_FRAME_SECONDS = 120.0

@@ -5,15 +5,10 @@ or is an existing peer whose address has changed. If the sender is new, the hand
 side before it is refused. Refused addresses are therefore remembered, to avoid repeating that handshake.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Hashable
 
 from forebay.protocols.conduit.session.peer import PeerState, PeerTable
 from forebay.protocols.conduit.wire.messages import CloseReason
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable
 
 MIN_HANDSHAKES = 16
 """Minimum number of spare entries in the peer table, in addition to `max_peers`.

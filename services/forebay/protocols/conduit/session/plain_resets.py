@@ -5,16 +5,11 @@ from the same address or ID as part of that session, and would not send its decl
 the old session before it opens a new one.
 """
 
-from __future__ import annotations
-
+from collections.abc import Hashable
 from math import inf
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from collections.abc import Hashable
-
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.session.settings import SessionSettings
+from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.session.settings import SessionSettings
 
 REMEMBERED_SECONDS = 60.0
 """Seconds for which a node remembers that it has told a zhe device to start a new session.

@@ -1,19 +1,13 @@
 """Counts problems with peers, such as refused or lost sessions, and reports them at a limited rate."""
 
-from __future__ import annotations
-
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from enum import StrEnum
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from forebay.protocols.conduit.session.peer import Peer
 from forebay.protocols.conduit.wire.messages import CloseReason
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable
-
-    from forebay.protocols.conduit.session.peer import Peer
 
 REPORT_INTERVAL = 10.0
 """Minimum seconds between two reports of the same kind."""

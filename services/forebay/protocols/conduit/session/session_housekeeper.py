@@ -7,23 +7,17 @@
 - Ended sessions are removed before new ones are added, so a session never overlaps the one that it replaces.
 """
 
-from __future__ import annotations
-
+from collections.abc import Hashable, Sequence
 from heapq import heapify, heappop, heappush
 from itertools import count
 from math import inf
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from forebay.protocols.conduit.session.events import PeerChange, PeerEvent
 from forebay.protocols.conduit.session.peer import Peer, PeerState
 from forebay.protocols.conduit.session.problems import ProblemKind
-from forebay.protocols.conduit.session.session_manager import AddressedMessage, Audience
+from forebay.protocols.conduit.session.session_manager import AddressedMessage, Audience, SessionManager
 from forebay.protocols.conduit.wire.messages import CloseReason, KeepAlive
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Sequence
-
-    from forebay.protocols.conduit.session.session_manager import SessionManager
 
 KEEPALIVE_SLACK = 1 / 16
 """Fraction of the keepalive interval by which a keepalive may be sent early.

@@ -17,13 +17,14 @@ sends CLOSE twice, and then HELLO. The rules for zhe programs are:
 A SCOUT causes no reset if a session with its sender was just established, or is being opened after the sender's HELLO.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Hashable, Iterable
 from enum import Enum
+from random import Random
 from threading import Lock
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from forebay.protocols.conduit.device import Device
 from forebay.protocols.conduit.errors import UnknownPeerError
 from forebay.protocols.conduit.session.identity import (
     CHALLENGE,
@@ -40,12 +41,19 @@ from forebay.protocols.conduit.session.identity import (
     session_incarnation,
     with_session,
 )
-from forebay.protocols.conduit.session.paths import PINGS_PER_INTERVAL, begin_check, can_move, has_just_left, host
-from forebay.protocols.conduit.session.peer import Peer, PeerState
+from forebay.protocols.conduit.session.paths import (
+    PINGS_PER_INTERVAL,
+    LocalAddresses,
+    begin_check,
+    can_move,
+    has_just_left,
+    host,
+)
+from forebay.protocols.conduit.session.peer import PathCheck, Peer, PeerState
 from forebay.protocols.conduit.session.peer_limit import PeerLimit
 from forebay.protocols.conduit.session.plain_resets import PlainResets
 from forebay.protocols.conduit.session.problems import PeerProblems, ProblemKind, describe_close
-from forebay.protocols.conduit.session.settings import lease_seconds
+from forebay.protocols.conduit.session.settings import SessionSettings, lease_seconds
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.extras import (
     LONG_NUMBER_BITS,
@@ -66,8 +74,10 @@ from forebay.protocols.conduit.wire.messages import (
     Open,
     Ping,
     Pong,
+    Properties,
     Role,
     Scout,
+    SessionMessage,
 )
 from forebay.protocols.conduit.wire.properties import (
     DEFAULT_NUMBER_BITS,
@@ -76,16 +86,6 @@ from forebay.protocols.conduit.wire.properties import (
     property_number,
     property_value,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable
-    from random import Random
-
-    from forebay.protocols.conduit.device import Device
-    from forebay.protocols.conduit.session.paths import LocalAddresses
-    from forebay.protocols.conduit.session.peer import PathCheck
-    from forebay.protocols.conduit.session.settings import SessionSettings
-    from forebay.protocols.conduit.wire.messages import Properties, SessionMessage
 
 MAX_OWN_ADDRESSES = 16
 GROUP_SILENCE = 4.0

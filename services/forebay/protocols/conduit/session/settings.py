@@ -1,19 +1,14 @@
 """Settings for peer discovery and sessions."""
 
-from __future__ import annotations
-
+from collections.abc import Hashable
 from dataclasses import dataclass
 from math import ceil, inf
-from typing import TYPE_CHECKING
+from random import Random
 
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.session.identity import INCARNATION_BITS
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS, Extras
 from forebay.protocols.conduit.wire.messages import LEASE_UNIT, MAX_PEER_ID, Properties, Role
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable
-    from random import Random
 
 KEEPALIVES_PER_LEASE = 4
 

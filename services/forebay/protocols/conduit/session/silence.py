@@ -4,15 +4,11 @@ Lease expiry is not enough for that. A lease may be long, and a peer that cannot
 by sending datagrams.
 """
 
-from __future__ import annotations
-
+from collections.abc import Callable, Iterable, Sequence
 from math import inf
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
-
-    from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.session.peer import Peer
 
 MIN_SILENCE_SECONDS = 15.0
 ROUND_TRIPS = 4

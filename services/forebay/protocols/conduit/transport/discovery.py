@@ -3,21 +3,16 @@
 Otherwise, samples that are published right after startup would miss existing subscribers.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from contextlib import suppress
 from math import inf
-from typing import TYPE_CHECKING
 
 from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.reliability.publisher import Congestion
+from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.unmatched import REMEDY
 from forebay.protocols.conduit.wire.extras import NO_EXTRAS
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 POLL_INTERVAL = 0.005
 SETTLE_TIME = 0.25

@@ -1,19 +1,14 @@
 """Parsing and DNS resolution of configured endpoints: `udp/host:port` or `tcp/host:port`."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
+from collections.abc import Callable, Hashable, Sequence
 from contextlib import nullcontext
 from ipaddress import ip_address
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.wire.locators import TRANSPORTS, Locator
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
-
 
 MAX_PORT = 65535
 FIRST_RETRY_SECONDS = 0.5

@@ -1,12 +1,7 @@
 """Incarnation numbers, which distinguish the restarts of a node that keeps its peer ID."""
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from collections.abc import Callable
 
 INCARNATIONS_PER_SECOND = 16
 MAX_INCARNATION = (1 << 32) - 1

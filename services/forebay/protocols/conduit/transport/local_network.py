@@ -3,8 +3,6 @@
 An address or route may appear only after a node has started.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import sys

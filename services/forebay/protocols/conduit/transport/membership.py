@@ -5,24 +5,16 @@ join the group again, instead of watching interfaces through netlink. The error 
 member. If joining succeeds, the group is now reached through another interface.
 """
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import socket
 import time
+from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.transport.settings import ANY_INTERFACE
-from forebay.protocols.conduit.transport.udp import open_group
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.transport.endpoints import Endpoint
-    from forebay.protocols.conduit.transport.settings import TransportSettings
-    from forebay.protocols.conduit.transport.udp import UdpSocket
+from forebay.protocols.conduit.transport.endpoints import Endpoint
+from forebay.protocols.conduit.transport.settings import ANY_INTERFACE, TransportSettings
+from forebay.protocols.conduit.transport.udp import UdpSocket, open_group
 
 
 class Membership:

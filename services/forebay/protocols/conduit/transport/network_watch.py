@@ -1,20 +1,13 @@
 """Notices when the machine's network becomes usable for a node, or stops being usable."""
 
-from __future__ import annotations
-
 import errno
+from collections.abc import Hashable, Iterable, Iterator
 from ipaddress import ip_address
-from typing import TYPE_CHECKING
 
 from forebay.common.library_log import LibraryLogger
 from forebay.protocols.conduit.transport.local_network import confines_multicast, has_route, is_unassigned
-from forebay.protocols.conduit.transport.settings import ANY_INTERFACE
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Iterable, Iterator
-
-    from forebay.protocols.conduit.transport.membership import Membership
-    from forebay.protocols.conduit.transport.settings import TransportSettings
+from forebay.protocols.conduit.transport.membership import Membership
+from forebay.protocols.conduit.transport.settings import ANY_INTERFACE, TransportSettings
 
 CHECK_INTERVAL = 1.0
 """Seconds between checks of the node's listen addresses, multicast membership and routes.

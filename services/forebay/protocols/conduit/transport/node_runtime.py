@@ -3,30 +3,24 @@
 It connects the protocol logic to sockets, resolves the host names of peers, and lets tasks wait for blocked writes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from random import SystemRandom
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from forebay.protocols.conduit.audience import Audience
+from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.node import Node as Core
 from forebay.protocols.conduit.participant import Participant
-from forebay.protocols.conduit.transport.endpoints import Resolver
+from forebay.protocols.conduit.reliability.publisher import Write
+from forebay.protocols.conduit.session.peer import Peer
+from forebay.protocols.conduit.settings import NodeSettings
+from forebay.protocols.conduit.transport.endpoints import Endpoint, Resolver
+from forebay.protocols.conduit.transport.settings import TransportSettings
 from forebay.protocols.conduit.transport.socket_engine import SocketEngine, ip_version
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from forebay.protocols.conduit.audience import Audience
-    from forebay.protocols.conduit.listener import Listener
-    from forebay.protocols.conduit.reliability.publisher import Write
-    from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.settings import NodeSettings
-    from forebay.protocols.conduit.transport.endpoints import Endpoint
-    from forebay.protocols.conduit.transport.settings import TransportSettings
 
 
 class NodeRuntime:

@@ -1,7 +1,5 @@
 """A wake-up signal for asyncio tasks."""
 
-from __future__ import annotations
-
 import asyncio
 
 

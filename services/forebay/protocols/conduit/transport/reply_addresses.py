@@ -3,14 +3,9 @@
 A NAT in front of the peer drops replies that come from any other address.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Collection, Hashable
+from collections.abc import Collection, Hashable
 
 type Ancillary = list[tuple[int, int, bytes]]
 

@@ -4,14 +4,9 @@ That option sends many datagrams with one system call. Some drivers and tunnels 
 this way.
 """
 
-from __future__ import annotations
-
+from collections.abc import Hashable
 from dataclasses import dataclass
 from math import inf
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable
 
 PROVEN_DATAGRAMS = 4096
 """Number of datagrams after which UDP segmentation offload is trusted to work for a destination.

@@ -1,33 +1,26 @@
 """Connects a node's protocol logic to its sockets, and to the one asyncio timer that runs its timed work."""
 
-from __future__ import annotations
-
 import asyncio
 import time
+from collections.abc import Callable, Hashable, Sequence
 from contextlib import suppress
 from functools import partial
 from ipaddress import ip_address
 from math import inf
-from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.datagram_dispatcher import group_into_bursts
+from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram, group_into_bursts
+from forebay.protocols.conduit.node import Node as Core
 from forebay.protocols.conduit.reliability.barrier import Barrier
+from forebay.protocols.conduit.reliability.publisher_route import Receipt
 from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.session.problems import ProblemKind
 from forebay.protocols.conduit.transport.membership import Membership
 from forebay.protocols.conduit.transport.network_watch import CHECK_INTERVAL, NetworkWatch
+from forebay.protocols.conduit.transport.settings import TransportSettings
 from forebay.protocols.conduit.transport.tcp import TcpStreams
 from forebay.protocols.conduit.transport.udp import UdpSocket, open_unicast
 from forebay.protocols.conduit.transport.watches import until_clear
 from forebay.protocols.conduit.wire.locators import Locator
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
-
-    from forebay.protocols.conduit.datagram_dispatcher import AddressedDatagram
-    from forebay.protocols.conduit.node import Node as Core
-    from forebay.protocols.conduit.reliability.publisher_route import Receipt
-    from forebay.protocols.conduit.transport.settings import TransportSettings
 
 MAX_PAUSE = 0.05
 """Maximum seconds for which a publisher pauses to let a slow receiving peer catch up.

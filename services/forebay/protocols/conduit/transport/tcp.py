@@ -1,21 +1,16 @@
 """TCP transport: length-prefixed datagrams over connections that either side may open."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import socket
 import time
-from typing import TYPE_CHECKING, Protocol, cast
+from collections.abc import Hashable, Sequence
+from typing import Protocol, cast
 
+from forebay.protocols.conduit.transport.endpoints import Endpoint
 from forebay.protocols.conduit.transport.local_network import address_family, bind
 from forebay.protocols.conduit.wire.framing import FrameBuffer, frame, frame_all
 from forebay.protocols.conduit.wire.locators import Locator
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Sequence
-
-    from forebay.protocols.conduit.transport.endpoints import Endpoint
 
 MAX_WRITE_BUFFER = 1 << 20
 """Number of buffered bytes per connection above which further datagrams are dropped, like lost UDP packets."""

@@ -1,20 +1,16 @@
 """UDP transport: non-blocking unicast and multicast sockets."""
 
-from __future__ import annotations
-
 import errno
 import socket
 import sys
 import time
+from collections.abc import Hashable, Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from forebay.protocols.conduit.transport.local_network import address_family, bind
 from forebay.protocols.conduit.transport.reply_addresses import ANCILLARY_BYTES, ReplyAddresses, request_destinations
 from forebay.protocols.conduit.transport.segment_backoff import SegmentBackoff
-
-if TYPE_CHECKING:
-    from collections.abc import Hashable, Sequence
 
 READ_BATCH = 256
 """Maximum datagrams per read, so that other work on the event loop is not starved."""

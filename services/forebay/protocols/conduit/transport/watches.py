@@ -1,14 +1,9 @@
 """Lets an asyncio task wait for a node's progress, such as an acknowledgement, without polling."""
 
-from __future__ import annotations
-
 import asyncio
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
+from forebay.protocols.conduit.reliability.waiters import Obstacle, Waiters
 
 
 async def until_clear(find_obstacle: Callable[[], Obstacle | None], interruption: Waiters) -> None:

@@ -1,18 +1,12 @@
 """An index that finds matching URIs and patterns without scanning all of them."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import Counter
+from collections.abc import Iterable, Iterator
 from itertools import chain
-from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.uri.pattern import compile_pattern
 from forebay.protocols.conduit.uri.syntax import is_pattern, literal_prefix, literal_suffix
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
 
 _AFTER_ALL = "\x7f"
 """Sorts after every character that is valid in a URI."""

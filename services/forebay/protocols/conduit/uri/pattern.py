@@ -5,8 +5,6 @@ states is a bit mask. Matching time is bounded by the product of the two lengths
 matters because patterns come from peers, and a crafted one could stall a backtracking matcher such as `re`.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from forebay.protocols.conduit.uri.syntax import is_pattern, literal_prefix, literal_suffix

@@ -4,8 +4,6 @@ A URI names a resource, such as `/plant/oven-1/temp`. In a pattern, `?` matches 
 matches zero or more of them, and `**` matches zero or more characters including slashes.
 """
 
-from __future__ import annotations
-
 import re
 
 from forebay.protocols.conduit.errors import InvalidUriError

@@ -17,20 +17,16 @@ must agree that closely. It remembers a stream's recent timestamps until the new
 replayed datagram is therefore either recognized as a duplicate or rejected as too old.
 """
 
-from __future__ import annotations
-
 from collections import deque
+from collections.abc import Mapping
 from hashlib import blake2b
 from hmac import compare_digest
 from struct import Struct
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from forebay.common.misuse import refuse_text
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.wire.header import AUTHENTICATED, ID_MASK, O
-
-if TYPE_CHECKING:
-    from collections.abc import Mapping
 
 HASH_SIZE: Final = 16
 STREAM_SIZE: Final = 8

@@ -3,9 +3,8 @@
 A declaration starts with one byte that has its kind in the low four bits. Its fields follow.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable
+from typing import Any, Final
 
 from forebay.protocols.conduit.wire.header import G, P
 from forebay.protocols.conduit.wire.messages import (
@@ -19,6 +18,7 @@ from forebay.protocols.conduit.wire.messages import (
     ForgetSubscriber,
     ForgetToken,
     Period,
+    Properties,
     PublisherDeclaration,
     ResourceDeclaration,
     Result,
@@ -30,11 +30,6 @@ from forebay.protocols.conduit.wire.messages import (
 from forebay.protocols.conduit.wire.properties import read_properties, write_properties
 from forebay.protocols.conduit.wire.reader import Reader, UnreadableError
 from forebay.protocols.conduit.wire.vle import id_to_wire, vle
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.wire.messages import Properties
 
 KIND_MASK: Final = 0x0F
 

@@ -1,8 +1,6 @@
 """Decoding of datagrams into messages. Malformed input is reported in the result and never raises."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Callable
 
 from forebay.protocols.conduit.wire.declaration_codec import read_declaration
 from forebay.protocols.conduit.wire.extension_codec import (
@@ -67,9 +65,11 @@ from forebay.protocols.conduit.wire.messages import (
     Hello,
     KeepAlive,
     Malformed,
+    Message,
     Open,
     Ping,
     Pong,
+    Properties,
     Scout,
     Synch,
     WriteData,
@@ -77,11 +77,6 @@ from forebay.protocols.conduit.wire.messages import (
 from forebay.protocols.conduit.wire.properties import read_properties
 from forebay.protocols.conduit.wire.reader import Reader, UnreadableError
 from forebay.protocols.conduit.wire.samples import read_samples
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.wire.messages import Message, Properties
 
 _LEASE_LIMIT = 1 << 32
 _CONDUITS = 256

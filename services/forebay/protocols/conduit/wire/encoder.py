@@ -4,9 +4,8 @@ Messages are appended without a conduit marker, because a datagram belongs to on
 Field values are not validated: they come from this node and must be within the bounds given in `messages`.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 from forebay.protocols.conduit.wire.declaration_codec import write_declaration
 from forebay.protocols.conduit.wire.extension_codec import (
@@ -60,10 +59,12 @@ from forebay.protocols.conduit.wire.messages import (
     FragmentRun,
     Hello,
     KeepAlive,
+    Message,
     Migrate,
     Open,
     Ping,
     Pong,
+    Properties,
     Pull,
     Query,
     Reply,
@@ -74,11 +75,6 @@ from forebay.protocols.conduit.wire.messages import (
 )
 from forebay.protocols.conduit.wire.properties import write_properties
 from forebay.protocols.conduit.wire.vle import id_to_wire, vle
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.wire.messages import Message, Properties
 
 COMPACT_CONDUITS = range(1, 5)
 """The channel numbers that can be encoded in a single byte at the start of a datagram."""

@@ -3,10 +3,6 @@
 Examples are queries, pull requests and selective acknowledgements.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from forebay.protocols.conduit.wire.header import (
     BDATA,
     CONDUIT_CLOSE,
@@ -34,10 +30,8 @@ from forebay.protocols.conduit.wire.messages import (
     Reply,
     SelectiveAck,
 )
+from forebay.protocols.conduit.wire.reader import Reader
 from forebay.protocols.conduit.wire.vle import id_to_wire, vle
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.wire.reader import Reader
 
 
 def read_batch(reader: Reader, head: int, conduit: int) -> BatchData:

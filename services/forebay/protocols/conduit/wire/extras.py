@@ -14,23 +14,24 @@ group, they use 28 bits on all channels. Any other channel uses the size that is
 property of OPEN states.
 """
 
-from __future__ import annotations
-
 from enum import IntFlag
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from forebay.protocols.conduit.wire.messages import (
     BatchData,
     BindingDeclaration,
     ConduitClose,
     Data,
+    Declaration,
     Declare,
     DiscardAck,
     ForgetSelection,
     ForgetToken,
     Fragment,
     FragmentRun,
+    Message,
     Migrate,
+    Properties,
     Pull,
     Query,
     Reply,
@@ -43,9 +44,6 @@ from forebay.protocols.conduit.wire.messages import (
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS, property_number, property_value
 from forebay.protocols.conduit.wire.reader import Reader, UnreadableError
 from forebay.protocols.conduit.wire.vle import vle
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.wire.messages import Declaration, Message, Properties
 
 DURABLE: Final = 121
 """The ID of the property that marks a declared subscriber as durable.

@@ -1,13 +1,9 @@
 """Splitting and reassembly of samples larger than a datagram. A sample is delivered whole or not at all."""
 
-from __future__ import annotations
+from collections.abc import Callable
+from typing import NamedTuple
 
-from typing import TYPE_CHECKING, NamedTuple
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from forebay.protocols.conduit.wire.messages import Data, Fragment, WriteData
+from forebay.protocols.conduit.wire.messages import Data, Fragment, WriteData
 
 
 class IncompleteSample(NamedTuple):

@@ -4,16 +4,11 @@ In the protocol, a length of 0 means that the rest of the stream has no prefixes
 incomplete message could then grow without limit.
 """
 
-from __future__ import annotations
-
+from collections.abc import Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.wire.messages import Malformed
 from forebay.protocols.conduit.wire.vle import MORE, vle
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
 
 MAX_FRAME = 65_535
 """Maximum datagram size in bytes, the same as over UDP."""

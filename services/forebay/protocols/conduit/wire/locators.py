@@ -1,7 +1,5 @@
 """Locators: network addresses of nodes in the protocol's notation, such as `udp/239.255.0.1:7447`."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import NamedTuple
 

@@ -12,8 +12,6 @@ The protocol specification names most extension messages. However, it does not d
 CONDUIT_CLOSE, and has no REPLY message, so Forebay defines those itself.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum, IntFlag
 from typing import NamedTuple
 

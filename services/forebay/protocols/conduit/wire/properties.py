@@ -1,15 +1,11 @@
 """Properties: optional ID and value pairs on sessions and declarations, including quality of service (QoS)."""
 
-from __future__ import annotations
-
 from enum import IntEnum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from forebay.protocols.conduit.wire.messages import Properties
 from forebay.protocols.conduit.wire.reader import Reader, UnreadableError
 from forebay.protocols.conduit.wire.vle import vle
-
-if TYPE_CHECKING:
-    from forebay.protocols.conduit.wire.messages import Properties
 
 ID_LIMIT = 1 << 32
 """Properties with this ID or a higher one are ignored."""

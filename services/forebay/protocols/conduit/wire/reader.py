@@ -1,7 +1,5 @@
 """Sequential reader for the fields of one datagram."""
 
-from __future__ import annotations
-
 from forebay.protocols.conduit.wire.vle import MORE, id_from_wire
 
 MAX_VLE = 1 << 64

@@ -5,19 +5,13 @@ comparing bytes is faster than decoding them. No message object is created for e
 first datagram that contains anything else, and leaves it to the general `decoder` module.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Iterable, Iterator
 
 from forebay.protocols.conduit.wire.encoder import conduit_marker
 from forebay.protocols.conduit.wire.extension_codec import fragment_marker
 from forebay.protocols.conduit.wire.header import SDATA, R, S
+from forebay.protocols.conduit.wire.messages import Data
 from forebay.protocols.conduit.wire.vle import MORE, id_to_wire, vle
-
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-
-    from forebay.protocols.conduit.wire.messages import Data
 
 _HEAD = SDATA | R
 _ASKING_HEAD = _HEAD | S

@@ -4,18 +4,11 @@ Almost all traffic is SDATA, so these loops avoid a function call per message. T
 ten times slower.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
 
 from forebay.protocols.conduit.wire.header import ID_MASK, SDATA, A, R, S
-from forebay.protocols.conduit.wire.messages import Data
+from forebay.protocols.conduit.wire.messages import Data, Message
 from forebay.protocols.conduit.wire.vle import id_to_wire, vle
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from forebay.protocols.conduit.wire.messages import Message
 
 _PLAIN = tuple(head & ID_MASK == SDATA and not head & A for head in range(256))
 """A lookup table that tells from a message's first byte whether the fast decoder can handle it.

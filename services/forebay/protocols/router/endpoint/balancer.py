@@ -26,12 +26,12 @@ import asyncio
 import math
 import random
 from collections import OrderedDict
-from collections.abc import Container, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import partial
 from heapq import heapify, heappop, heapreplace
 from operator import attrgetter
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 from forebay.common.clock import Clock
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -53,9 +53,6 @@ from forebay.protocols.router.skal import (
     DROP_SHUTDOWN,
     OUTCOME_UNKNOWN,
 )
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
 
 PROBE_SECONDS = 1.0
 """Seconds between a sender's searches for new group members, while it has messages to distribute."""
@@ -263,7 +260,7 @@ class Balancer:
         outboxes = (member.outbox for member in self._members.values())
         return incarnation == self.incarnation or any(outbox.incarnation == incarnation for outbox in outboxes)
 
-    def has_member_except(self, is_excepted: "Callable[[str], bool]") -> bool:
+    def has_member_except(self, is_excepted: Callable[[str], bool]) -> bool:
         """Return whether the group has an active member, ignoring some members.
 
         A member is ignored if `is_excepted` returns True for its address.

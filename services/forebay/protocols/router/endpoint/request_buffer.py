@@ -4,8 +4,8 @@ That includes outgoing messages, acknowledgements, flow control signals and regi
 """
 
 from collections import Counter, deque
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.events import Failure
@@ -14,10 +14,6 @@ from forebay.protocols.router.message import Header, Message
 from forebay.protocols.router.outbox import ALONE_BYTES, Outbox
 from forebay.protocols.router.receipts import receipt_for
 from forebay.protocols.router.skal import CONTROL_TTL, OUTCOME_UNKNOWN
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 
 MAX_ITEMS = 1000
 """The maximum number of items of each kind, such as acknowledgements, in one request to the router.

@@ -1,12 +1,9 @@
 """Delays a session's QoS 0 messages until the earlier messages on their topics have been sent. No I/O."""
 
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING
 
 from forebay.store.mqtt.backlogs.feed import Delivery
-
-if TYPE_CHECKING:
-    from forebay.store.mqtt.backlogs.message_log import Entry
+from forebay.store.mqtt.backlogs.message_log import Entry
 
 
 class HeldBack:

@@ -4,11 +4,11 @@ It logs the client in, chooses its virtual host, stores its will message and ope
 """
 
 import secrets
-from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import MqttSettings
 from forebay.common.errors import PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.access.principal import Principal
 from forebay.store.broker.broker import Broker
 from forebay.store.broker.session import Session
 from forebay.store.mqtt.connections.default_hosts import default_host
@@ -22,9 +22,6 @@ from forebay.store.mqtt.wire.fields import P, Properties
 from forebay.store.mqtt.wire.messages import ClientKey, stored_message
 from forebay.store.mqtt.wire.packets import MAX_CLIENT_ID_BYTES, VERSIONS, Connect, Publish
 from forebay.store.mqtt.wire.topics import is_bridge_state
-
-if TYPE_CHECKING:
-    from forebay.store.access.principal import Principal
 
 FOREVER = 0xFFFFFFFF
 
@@ -71,7 +68,7 @@ def _is_anonymous_listener(link: Link, settings: MqttSettings) -> bool:
     return link.client.listener in (settings.anonymous_listeners or ())
 
 
-def _name_as_client_id(stated: str, user: "Principal", *, has_certificate: bool) -> str:
+def _name_as_client_id(stated: str, user: Principal, *, has_certificate: bool) -> str:
     name = (user.device or user.name) if has_certificate else stated
     if not 0 < len(name.encode()) <= MAX_CLIENT_ID_BYTES:
         problem = f"this port uses the user name as the client ID: state one of 1 to {MAX_CLIENT_ID_BYTES} bytes"

@@ -3,6 +3,7 @@
 It has the transport, the protocol version and the client's identity.
 """
 
+import asyncio
 from collections.abc import Callable
 from itertools import groupby
 from typing import TYPE_CHECKING
@@ -13,8 +14,6 @@ from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.packets import Codec
 
 if TYPE_CHECKING:
-    import asyncio
-
     from forebay.store.broker.session import Session
     from forebay.store.mqtt.sessions.session import ClientSession
 

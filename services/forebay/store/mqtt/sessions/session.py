@@ -1,5 +1,6 @@
 """The state of one MQTT client, which can outlast its connections."""
 
+import asyncio
 from itertools import count
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
@@ -10,8 +11,6 @@ from forebay.store.mqtt.wire.packets import Options
 from forebay.store.mqtt.wire.topics import Filter
 
 if TYPE_CHECKING:
-    import asyncio
-
     from forebay.store.mqtt.backlogs.feed import Reader
     from forebay.store.mqtt.backlogs.outbox import Outbox
 
@@ -30,7 +29,7 @@ class TopicSubscription(NamedTuple):
 
     The tuple is empty for a shared subscription.
     """
-    readers: tuple["Reader[ClientSession]", ...] = ()
+    readers: tuple[Reader[ClientSession], ...] = ()
     """The subscription's read cursors: one for each part of the filter that the client may still read."""
 
     @property

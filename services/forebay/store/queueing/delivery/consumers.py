@@ -17,7 +17,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, count
 from math import inf
-from typing import TYPE_CHECKING
 
 from forebay.common.clock import Clock
 from forebay.common.errors import FailedPreconditionError, ServiceError
@@ -25,11 +24,9 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.response_size import receive_limit
 from forebay.store.backing.run import Run
 from forebay.store.queueing.delivery.former_shares import FormerShares
+from forebay.store.queueing.delivery.key_share import KeyShare
 from forebay.store.queueing.delivery.outstanding import OutstandingDeliveries
 from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
-
-if TYPE_CHECKING:
-    from forebay.store.queueing.delivery.key_share import KeyShare
 
 MAX_BATCH_MESSAGES = 200
 """Maximum number of messages that a consumer receives before the next one is served."""

@@ -6,7 +6,7 @@ it, or if it is being dead-lettered. No other message is fetched, so the others 
 
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from forebay.common.errors import FailedPreconditionError, UnavailableError, invalid_field
 from forebay.msgstore.queue_index.records import ranges
@@ -15,14 +15,12 @@ from forebay.store.backing.positions import get_levels
 from forebay.store.backing.priority_queue import RANK
 from forebay.store.backing.registry import BUILT_IN
 from forebay.store.backing.run import Span, spans_of
+from forebay.store.backing.variable_queue import VariableQueue
 from forebay.store.queueing.delivery.chosen_messages import ChosenMessages
 from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.selection.matching import Matcher, check_length
 from forebay.store.queueing.selection.search import PAGE_MESSAGES, Search
 from forebay.store.queueing.selection.trace import Action
-
-if TYPE_CHECKING:
-    from forebay.store.backing.variable_queue import VariableQueue
 
 FRUITLESS_ROUNDS = 2
 """Number of attempts that find nothing before a deletion ends. One can miss messages that are paged out meanwhile."""
