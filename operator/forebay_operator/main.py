@@ -26,6 +26,10 @@ from forebay.runtime.command_line import (
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.python_gc import tune_garbage_collector
 from forebay_operator.errors import OperatorError, SettingsFileError
+lazy from forebay.runtime import configure_logs
+lazy from forebay_operator.application import operate
+lazy from forebay_operator.kopf_logging import quieten_kopf
+lazy from forebay_operator.settings import read_settings
 
 HELP = """Run the Kubernetes operator, which turns Forebay's custom resources into running services.
 
@@ -63,18 +67,13 @@ def run(
     sys.setswitchinterval(SWITCH_SECONDS)
     import_structlog_without_rich()
     try:
-        from forebay.runtime import configure_logs
-        from forebay_operator.application import operate
-        from forebay_operator.kopf_logging import quieten_kopf
-        from forebay_operator.settings import read_settings
-    except ModuleNotFoundError as error:
-        typer.echo(f"Error: {error.name} is not installed. {install_hint('operator')}", err=True)
-        sys.exit(1)
-    try:
         configure_logs("info", "json")
         work = operate(read_settings(settings), own_namespace(), parse_address(http))
         quieten_kopf()
         uvloop.run(work)
+    except ModuleNotFoundError as error:
+        typer.echo(f"Error: {error.name} is not installed. {install_hint('operator')}", err=True)
+        sys.exit(1)
     except (OperatorError, ForebayError) as error:
         typer.echo(f"Error: {error}", err=True)
         sys.exit(1)

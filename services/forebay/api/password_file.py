@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from hmac import compare_digest
 from typing import NamedTuple
 
+lazy from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
+
 MAX_NAME_LENGTH = 128
 MAX_ITERATIONS = 1_000_000
 CHEAP_ITERATIONS = 10_000
@@ -96,8 +98,6 @@ def verify_password(hashed: str, password: bytes) -> bool:
     """
     salt, expected = (b64decode(part + "==") for part in hashed.split("$")[-2:])
     if match := _ARGON2.fullmatch(hashed):
-        from cryptography.hazmat.primitives.kdf.argon2 import Argon2id
-
         memory, passes, lanes = map(int, match.group(1, 2, 3))
         function = Argon2id(salt=salt, length=len(expected), iterations=passes, lanes=lanes, memory_cost=memory)
         digest = function.derive(password)

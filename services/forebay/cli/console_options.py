@@ -1,11 +1,8 @@
 """The console's listen address, as `forebay up` and `kubectl forebay console` accept it."""
 
-from typing import TYPE_CHECKING
-
 from forebay.cli.errors import InputError
-
-if TYPE_CHECKING:
-    from forebay.common.network.address import Address
+lazy from forebay.common.errors import AddressError
+lazy from forebay.common.network.address import Address, parse_address
 
 DEFAULT_ADDRESS = "127.0.0.1:7600"
 ADDRESS_HELP = "Address of the web console. If the port is in use, a free one is taken."
@@ -16,9 +13,6 @@ def console_address(option: str, text: str, insecure: bool) -> Address:
 
     Raises `InputError` if the address is invalid. Without `insecure`, it must also be a loopback address.
     """
-    from forebay.common.errors import AddressError
-    from forebay.common.network.address import parse_address
-
     try:
         address = parse_address(text)
     except AddressError:

@@ -5,6 +5,8 @@ from typing import Any
 
 import typer
 
+lazy from forebay.api.quantities import parse_duration
+
 
 def parse_seconds(text: str) -> float:
     """Convert a duration such as `30s`, `1h30m`, `0.5s` or `30` to seconds.
@@ -14,8 +16,6 @@ def parse_seconds(text: str) -> float:
     try:
         seconds = float(text.removesuffix("s"))
     except ValueError:
-        from forebay.api.quantities import parse_duration  # lazily, to keep help and shell completion fast
-
         return parse_duration(text).total_seconds()
     if not seconds >= 0:
         raise ValueError(f"{text!r} is not a duration; use 0 or more, e.g. 30s")

@@ -16,6 +16,8 @@ from forebay.common.command_errors import (
     ValkeyError,
 )
 from forebay.common.mixed_installation import is_mixed_installation
+lazy from forebay.api import ApiError, ManifestError
+lazy from forebay.common.errors import ForebayError, ServiceError, UnavailableError
 
 __all__ = [
     "FAILED",
@@ -69,10 +71,6 @@ def report_error(error: Exception) -> int:
 
 
 def _describe_forebay_error(error: Exception) -> ErrorReport | None:
-    # Imported lazily to keep help and shell completion fast.
-    from forebay.api import ApiError, ManifestError
-    from forebay.common.errors import ForebayError, ServiceError, UnavailableError
-
     if isinstance(error, ManifestError):
         many = len(error.problems) > 1
         return ErrorReport("\n".join(["the manifests are invalid", *error.problems]) if many else error.problems[0])

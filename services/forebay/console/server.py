@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Callable, Collection
-from typing import TYPE_CHECKING
 
 import structlog
 from aiohttp import web
@@ -13,10 +12,8 @@ from forebay.common.network.address import Address
 from forebay.console.guard import HEADERS, MAX_FORM_BYTES, Guard
 from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.runtime.network.dual_stack import localhost_socket
-
-if TYPE_CHECKING:
-    from forebay.console.site import ConsoleSite
-    from forebay.console.source import Source
+lazy from forebay.console.site import ConsoleSite
+lazy from forebay.console.source import Source
 
 LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 nothing is bound here
 
@@ -70,8 +67,6 @@ class ConsoleServer(Closing):
     async def _handle(self, request: web.Request) -> web.StreamResponse:
         await self._guard.check(request)
         if self._site is None:
-            from forebay.console.site import ConsoleSite
-
             self._site = ConsoleSite(self._open_source(), self._guard.csrf_token)
         return await self._site.handle(request)
 

@@ -2,13 +2,11 @@
 
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
+
+lazy from cryptography import x509
 
 from forebay.api.v1alpha1 import ConduitNode, Outfeed, Router
 from forebay.api.v1alpha1 import Service as ServiceResource
-
-if TYPE_CHECKING:
-    from cryptography import x509
 
 LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}  # noqa: S104 nothing is bound here
 """Loopback address for each wildcard address."""
@@ -31,8 +29,6 @@ def certificate_name(directory: Path) -> str:
 
     The result is empty if the certificate has no DNS name, or the file is unreadable.
     """
-    from cryptography import x509
-
     try:
         names = principals(x509.load_pem_x509_certificate((directory / "tls.crt").read_bytes()))
     except OSError, ValueError:
@@ -85,8 +81,6 @@ def join_host_port(host: str, port: int) -> str:
 
 def principals(certificate: x509.Certificate) -> tuple[str, ...]:
     """Return the DNS names and URIs in a certificate."""
-    from cryptography import x509
-
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:

@@ -3,13 +3,10 @@
 import asyncio
 from collections.abc import Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import Service as ServiceResource
 from forebay.api.v1alpha1 import Shovel, Spill, Store
-
-if TYPE_CHECKING:  # A process without managed Spills needs neither Valkey nor the Redis client.
-    from forebay.hosting.embedded_valkey import EmbeddedValkey
+lazy from forebay.hosting.embedded_valkey import EmbeddedValkey
 
 
 def spill_of(service: ServiceResource) -> tuple[str, str, str] | None:
@@ -41,8 +38,6 @@ class EmbeddedValkeys:
         await asyncio.gather(*self._limit_updates, *(server.stop() for server in self._servers.values()))
 
     def _server(self, spill: Spill) -> EmbeddedValkey:
-        from forebay.hosting.embedded_valkey import EmbeddedValkey
-
         managed = spill.spec.managed
         if managed is None:
             raise ValueError(f"Spill {spill.metadata.name} is not managed")

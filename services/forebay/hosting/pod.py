@@ -31,6 +31,11 @@ from forebay.runtime.config.parts import INDEX, MOUNT_SUFFIX, assemble, read_par
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.service import ResourceService
+lazy from forebay.outfeed import OutfeedEnvironment, OutfeedService
+lazy from forebay.router.service import RouterService
+lazy from forebay.shovel.configuration import ShovelEnvironment
+lazy from forebay.shovel.service import ShovelService
+lazy from forebay.store.service import StoreService
 
 REVISION, DOCUMENT = "revision", "document"
 """Names of two files in a pod's mounted configuration.
@@ -121,23 +126,14 @@ def make_pod(resource: ServiceResource, service: str, directory: Path, tls: Path
     identity = resource.metadata.namespace, resource.metadata.name
     environment = HostEnvironment(listen_address=EVERYWHERE, tls=tls)
     if isinstance(resource, Outfeed):
-        from forebay.outfeed import OutfeedEnvironment, OutfeedService
-
         return OutfeedService(identity, directory, OutfeedEnvironment(**vars(environment), target_host=service_host))
     if isinstance(resource, Store) and resource.spec.mirrors:
-        from forebay.store.service import StoreService
-
         return StoreService(identity, directory, cluster=store_cluster(resource, service, tls))
     if isinstance(resource, Router):
-        from forebay.router.service import RouterService
-
         return RouterService(identity, directory, router_pod_environment(service, environment))
     if isinstance(resource, ConduitNode):
         return conduit_pod(identity, directory, service, environment)
     if isinstance(resource, Shovel):
-        from forebay.shovel.configuration import ShovelEnvironment
-        from forebay.shovel.service import ShovelService
-
         client_tls = tls.with_name(CLIENT_TLS) if tls else None
         return ShovelService(identity, directory, ShovelEnvironment(address=cluster_address, tls=client_tls))
     return service_kind(resource).make(identity, directory, environment)

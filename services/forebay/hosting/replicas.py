@@ -3,7 +3,6 @@
 import os
 import socket
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from forebay.api.v1alpha1 import ConduitNode, Router, Store
 from forebay.client.channels import FastReconnectSettings
@@ -14,11 +13,11 @@ from forebay.common.security.certificates import ServerAsClient
 from forebay.runtime import in_cluster
 from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT
 from forebay.runtime.host_environment import HostEnvironment
-
-if TYPE_CHECKING:  # The functions import their own service, since a pod runs only one.
-    from forebay.conduit.service import ConduitNodeService
-    from forebay.router.configuration import RouterEnvironment
-    from forebay.store.replication.cluster import Cluster
+lazy from forebay.conduit.configuration import ConduitEnvironment
+lazy from forebay.conduit.service import ConduitNodeService
+lazy from forebay.router.configuration import RouterEnvironment
+lazy from forebay.store.replication.cluster import Cluster
+lazy from forebay.store.replication.lease import StoreLease
 
 POD = "FOREBAY_POD"
 """Environment variable with the pod's name, which differs from the host name under `hostNetwork`."""
@@ -35,9 +34,6 @@ def store_cluster(store: Store, service: str, tls: Path | None) -> Cluster:
     The pod is identified by its host name. `service` is the DNS name of the Store's Service, which the pods'
     certificates contain. Requires a running event loop. Raises `SettingsError` outside Kubernetes.
     """
-    from forebay.store.replication.cluster import Cluster
-    from forebay.store.replication.lease import StoreLease
-
     namespace, stateful_set = store.metadata.namespace, service.split(".", 1)[0]
     pods = StorePods(stateful_set, namespace, store.spec.listeners.grpc.port, service if tls else "", tls)
     owner = {
@@ -104,8 +100,6 @@ def router_pod_environment(service: str, host: HostEnvironment) -> RouterEnviron
 
     `service` is the DNS name of the Router's Service, which the pods' certificates contain.
     """
-    from forebay.router.configuration import RouterEnvironment
-
     stateful_set, namespace = service.split(".")[:2]
     pods = RouterPods(stateful_set, namespace)
     return RouterEnvironment(
@@ -136,9 +130,6 @@ def conduit_pod(identity: tuple[str, str], directory: Path, service: str, host: 
 
     `service` is the DNS name of its Service.
     """
-    from forebay.conduit.configuration import ConduitEnvironment
-    from forebay.conduit.service import ConduitNodeService
-
     stateful_set, namespace = service.split(".")[:2]
     pods = ConduitPods(stateful_set, namespace, pod_ordinal(stateful_set))
     return ConduitNodeService(

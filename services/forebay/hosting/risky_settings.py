@@ -24,6 +24,7 @@ from forebay.api.v1alpha1 import (
     TargetKind,
 )
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, WarningRule, warnings_of
+lazy from forebay.hosting.access_warnings import access_warnings
 
 MAX_SHOWN = 10
 
@@ -57,8 +58,6 @@ def cluster_risks(manifests: Manifests) -> list[Risk]:
 
 
 def _access_risks(manifests: Manifests) -> Iterator[Risk]:
-    from forebay.hosting.access_warnings import access_warnings  # It loads the protos of all services.
-
     for resource, rule in access_warnings(manifests):
         yield from (Risk(resource, violation) for violation in warnings_of(resource, [rule]))
 

@@ -33,6 +33,7 @@ from forebay.runtime import ConfigDocument, FileLease, Host, HostSettings, Resou
 from forebay.runtime.config.changes import Identity
 from forebay.runtime.config.narrowing import narrowed
 from forebay.runtime.host_environment import HostEnvironment
+lazy from forebay.spill.redis.address import parse_url
 
 ServiceSelector = Callable[[Manifests], Sequence[ServiceResource]]
 """Selects the services to run from the manifests. Raises `InputError` if that is not possible."""
@@ -271,8 +272,6 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
     Raises `ApiError`, `ForebayError` or `CliError`.
     """
     if config.redis:
-        from forebay.spill.redis.address import parse_url  # imports the Redis client
-
         parse_url(config.redis)
     data = config.hosting.data
     data.mkdir(parents=True, exist_ok=True)

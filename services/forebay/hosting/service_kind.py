@@ -14,6 +14,15 @@ from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
 from forebay.hosting.addresses import grpc_address, nntp_host
 from forebay.runtime.host_environment import HostEnvironment
 from forebay.runtime.service import ResourceService
+lazy from forebay.announcer.service import AnnouncerService
+lazy from forebay.conduit.configuration import ConduitEnvironment
+lazy from forebay.conduit.service import ConduitNodeService
+lazy from forebay.outfeed import OutfeedEnvironment, OutfeedService
+lazy from forebay.router.configuration import RouterEnvironment
+lazy from forebay.router.service import RouterService
+lazy from forebay.shovel.configuration import ShovelEnvironment
+lazy from forebay.shovel.service import ShovelService
+lazy from forebay.store.service import StoreService
 
 
 @dataclass(frozen=True)
@@ -41,45 +50,31 @@ class ServiceKind:
 
 def make_outfeed(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
     """Create an Outfeed service whose targets run on this host."""
-    from forebay.outfeed import OutfeedEnvironment, OutfeedService
-
     return OutfeedService(identity, directory, OutfeedEnvironment(**vars(environment), target_host=nntp_host))
 
 
 def make_store(identity: tuple[str, str], directory: Path, _: HostEnvironment) -> ResourceService:
     """Create an unreplicated Store service."""
-    from forebay.store.service import StoreService
-
     return StoreService(identity, directory)
 
 
 def make_router(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
     """Create a Router service without replicas."""
-    from forebay.router.configuration import RouterEnvironment
-    from forebay.router.service import RouterService
-
     return RouterService(identity, directory, RouterEnvironment(**vars(environment)))
 
 
 def make_announcer(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
     """Create an Announcer service."""
-    from forebay.announcer.service import AnnouncerService
-
     return AnnouncerService(identity, directory, environment)
 
 
 def make_conduitnode(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
     """Create a ConduitNode service without replicas."""
-    from forebay.conduit.configuration import ConduitEnvironment
-    from forebay.conduit.service import ConduitNodeService
-
     return ConduitNodeService(identity, directory, ConduitEnvironment(**vars(environment)))
 
 
 def make_shovel(identity: tuple[str, str], directory: Path, environment: HostEnvironment) -> ResourceService:
     """Create a Shovel service whose endpoints run on this host."""
-    from forebay.shovel.configuration import ShovelEnvironment
-    from forebay.shovel.service import ShovelService
 
     def address_of(service: ServiceResource, _: object) -> str:
         address = grpc_address(service)

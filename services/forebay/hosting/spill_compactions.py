@@ -13,7 +13,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 import structlog
 
@@ -28,11 +28,10 @@ from forebay.common.errors import FieldError
 from forebay.hosting.job_runner import COMMAND, JobExit, run_job, spark_options
 from forebay.hosting.managed_spills import spill_of
 from forebay.hosting.spark_program import check_installed, format_options
-
-if TYPE_CHECKING:
-    from forebay.hosting.service_group import ServiceGroup
-    from forebay.runtime.config.changes import Identity
-    from forebay.runtime.state import ServiceState
+lazy from forebay.hosting.service_group import ServiceGroup
+lazy from forebay.runtime.config.changes import Identity
+lazy from forebay.runtime.state import ServiceState
+lazy from forebay.spill.resource import resolve_url
 
 POLL_SECONDS = 1.0
 
@@ -194,8 +193,6 @@ class LocalCompactions:
         return spill.identity == spill_of(reloaded if isinstance(reloaded, type(running)) else running)
 
     def _url(self, spill: Spill) -> str:
-        from forebay.spill.resource import resolve_url  # imports the Redis client
-
         namespace = spill.metadata.namespace
         return resolve_url(spill, lambda secret, _: self._manifests.secret(namespace, secret), self._group.managed_url)
 

@@ -2,21 +2,20 @@
 
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
-if TYPE_CHECKING:  # Spark workers reach this module through `Degradation`, and need neither aiohttp nor the models.
-    import grpc
-    from aiohttp.typedefs import Handler
-    from prometheus_client.metrics_core import Metric
+lazy import grpc
+lazy from aiohttp.typedefs import Handler
+lazy from prometheus_client.metrics_core import Metric
 
-    from forebay.api.access.policy import Policy
-    from forebay.api.access.series import ClientSeries
-    from forebay.api.spill_usage import SpillUsage
-    from forebay.runtime.config.changes import Identity, Plan
-    from forebay.runtime.config.document import ConfigDocument
-    from forebay.runtime.config.revisions import ResourceResult
-    from forebay.runtime.grpc.handlers import Handler as RpcHandler
-    from forebay.runtime.tasks import Supervisor
+lazy from forebay.api.access.policy import OPEN, Policy
+lazy from forebay.api.access.series import ClientSeries
+lazy from forebay.api.spill_usage import SpillUsage
+lazy from forebay.runtime.config.changes import Identity, Plan
+lazy from forebay.runtime.config.document import ConfigDocument
+lazy from forebay.runtime.config.revisions import ResourceResult
+lazy from forebay.runtime.grpc.handlers import Handler as RpcHandler
+lazy from forebay.runtime.tasks import Supervisor
 
 GRACE_SECONDS = 10.0
 """Seconds for which a remote peer or endpoint may fail before the service reports itself as degraded.
@@ -144,8 +143,6 @@ class Service(Protocol):
 
     def access(self) -> Policy:
         """Return who may call which gRPC methods. By default, every caller with a trusted certificate may."""
-        from forebay.api.access.policy import OPEN
-
         return OPEN
 
     def client_series(self) -> ClientSeries:

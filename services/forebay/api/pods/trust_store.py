@@ -11,6 +11,9 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
+lazy from cryptography.hazmat.primitives.serialization import NoEncryption, pkcs12
+lazy from cryptography.x509 import load_pem_x509_certificate
+
 PEM_FILE = "bundle.pem"
 JAVA_FILE = "bundle.p12"
 
@@ -46,9 +49,6 @@ def trusted_certificates(files: Iterable[Path]) -> list[bytes]:
 
 def java_trust_store(certificates: Iterable[bytes]) -> bytes:
     """Return a PKCS #12 trust store without a password."""
-    from cryptography.hazmat.primitives.serialization import NoEncryption, pkcs12
-    from cryptography.x509 import load_pem_x509_certificate
-
     entries = []
     for number, pem in enumerate(certificates):
         with suppress(ValueError):  # some old public roots break rules that this library enforces

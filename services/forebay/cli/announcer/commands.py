@@ -7,6 +7,15 @@ import typer
 
 from forebay.cli.announcer.client_event import ClientEvent
 from forebay.cli.options import DEFAULT_ANNOUNCER, AnnouncerAddressOption, Output, OutputOption, TlsOption
+lazy from forebay.cli.announcer.views import (
+    AnnounceOptions,
+    announce_client,
+    scrape_swarms,
+    show_forwarders,
+    show_queue,
+    show_swarms,
+)
+lazy from forebay.cli.async_runner import run_call
 
 group = typer.Typer(
     no_args_is_help=True, help="Send announces to an announcer, and inspect its swarms, queue and forwarders."
@@ -46,8 +55,6 @@ def announce(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Send one announce and print the response with its peers. Exits with status 1 if it is refused."""
-    from forebay.cli.announcer.views import AnnounceOptions, announce_client
-
     client = AnnounceOptions(info_hash, port, ip, peer_id, event, left, numwant)
     _run(announce_client(client, address, tls, output))
 
@@ -62,8 +69,6 @@ def scrape(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Show the seeder, leecher and download counts of the given torrents."""
-    from forebay.cli.announcer.views import scrape_swarms
-
     _run(scrape_swarms(info_hashes, address, tls, output))
 
 
@@ -78,8 +83,6 @@ def forwarders(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """List the forwarders with their status, including why any are disabled or suspended."""
-    from forebay.cli.announcer.views import show_forwarders
-
     _run(show_forwarders(enable or [], address, tls, output))
 
 
@@ -88,8 +91,6 @@ def queue(
     address: AnnouncerAddressOption = DEFAULT_ANNOUNCER, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
     """Show the queue of announces to forward, its workers, and the next ten scheduled forwarding jobs."""
-    from forebay.cli.announcer.views import show_queue
-
     _run(show_queue(address, tls, output))
 
 
@@ -104,12 +105,8 @@ def swarms(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """List the swarms, sorted by info hash."""
-    from forebay.cli.announcer.views import show_swarms
-
     _run(show_swarms(limit, address, tls, output))
 
 
 def _run(command: Coroutine[Any, Any, None]) -> None:
-    from forebay.cli.async_runner import run_call
-
     run_call(command)

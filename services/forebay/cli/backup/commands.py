@@ -3,6 +3,7 @@
 from datetime import timedelta
 from pathlib import Path
 from typing import Annotated
+lazy import asyncio
 
 import typer
 
@@ -21,6 +22,12 @@ from forebay.cli.options import (
 )
 from forebay.cli.terminal import echo
 from forebay.common.termination import exit_on_sigterm
+lazy from forebay.backup.repository import Reservation
+lazy from forebay.cli.async_runner import run_call
+lazy from forebay.cli.backup.bootstrap import reason_to_skip, restore_stored
+lazy from forebay.cli.backup.object_storage import download_backup, open_repository, print_backups, upload_backup
+lazy from forebay.cli.backup.restore import print_result, restore_file, verify_file
+lazy from forebay.cli.backup.save import back_up
 
 group = typer.Typer(no_args_is_help=True, help="Take a consistent, checksummed backup of a running Store or Outfeed.")
 
@@ -69,9 +76,6 @@ def outfeed(
 
 
 def _back_up(kind: str, file: Path, address: str, tls: Path | None, output: Output) -> None:
-    from forebay.cli.async_runner import run_call
-    from forebay.cli.backup.save import back_up
-
     with exit_on_sigterm():
         run_call(back_up(kind, file, address, tls, output))
 
@@ -117,10 +121,6 @@ def upload(
 
     With --keep-last or --keep-for, it then deletes the older backups that neither option keeps.
     """
-    from forebay.backup.repository import Reservation
-    from forebay.cli.async_runner import run_call
-    from forebay.cli.backup.object_storage import open_repository, upload_backup
-
     if take_over_from and not exclusive:
         raise InputError("--take-over-from reserves the location, unlike --no-exclusive", "Specify only one of them.")
     reservation = Reservation(writer, take_over_from, exclusive)
@@ -132,8 +132,6 @@ def upload(
 @group.command("list", epilog="Example: `forebay backup list s3://backups/shop/main`")
 def list_(location: LocationArgument, output: OutputOption = Output.TABLE) -> None:
     """List the backups in object storage, oldest first."""
-    from forebay.cli.backup.object_storage import open_repository, print_backups
-
     with open_repository(location) as repository:
         print_backups(repository, output)
 
@@ -143,9 +141,6 @@ def download(
     location: LocationArgument, file: NewArchiveArgument, backup: BackupOption = "", output: OutputOption = Output.TABLE
 ) -> None:
     """Copy a backup from object storage to a file."""
-    from forebay.cli.async_runner import run_call
-    from forebay.cli.backup.object_storage import download_backup, open_repository
-
     with exit_on_sigterm(), open_repository(location) as repository:
         run_call(download_backup(repository, backup, file, output))
 
@@ -167,10 +162,6 @@ def bootstrap(
 
     This command implements the field `spec.restoreFrom` of a Store or an Outfeed.
     """
-    import asyncio
-
-    from forebay.cli.backup.bootstrap import reason_to_skip, restore_stored
-    from forebay.cli.backup.object_storage import open_repository
 
     directory = data / kind.lower() / name.replace("/", ".")
     with exit_on_sigterm():
@@ -199,8 +190,6 @@ def restore(
 
     Existing data is never overwritten, and nothing is put in place unless the whole backup is intact.
     """
-    from forebay.cli.backup.restore import print_result, restore_file, verify_file
-
     if verify_only:
         print_result("Verified", verify_file(file), str(file), output)
     else:

@@ -8,6 +8,11 @@ import typer
 from forebay.cli.durations import duration_option
 from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_ADDRESS, AddressOption, TlsOption
+lazy from forebay.cli.async_runner import run_call, run_loop
+lazy from forebay.cli.channel.channel_feeder import ChannelTarget, offer_article, run_channel
+lazy from forebay.cli.channel.innfeed_backlog import take_over
+lazy from forebay.cli.channel.news_spool import NewsSpool
+lazy from forebay.runtime import configure_logs
 
 
 def channel(
@@ -76,12 +81,6 @@ def channel(
     Each line stays in a journal until the outfeed has confirmed its article. Without --journal, the channel takes the
     first journal of its address that is not in use, and also offers the lines that other channels have left in theirs.
     """
-    from forebay.cli.async_runner import run_call, run_loop
-    from forebay.cli.channel.channel_feeder import ChannelTarget, offer_article, run_channel
-    from forebay.cli.channel.innfeed_backlog import take_over
-    from forebay.cli.channel.news_spool import NewsSpool
-    from forebay.runtime import configure_logs
-
     if one and (follow_sites or backlog):
         raise InputError("--article reads no sites and no backlog", "Remove --follow-sites and --backlog.")
     if backlog and journal:

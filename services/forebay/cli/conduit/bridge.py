@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import asdict
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import structlog
 
@@ -15,10 +15,7 @@ from forebay.cli.errors import InputError
 from forebay.client.conduit import ConduitNodeSettings
 from forebay.common.extras import install_hint
 from forebay.protocols.conduit.errors import ConduitError
-
-if TYPE_CHECKING:
-    from forebay.client.bridge import Bridge
-
+lazy from forebay.client.bridge import Bridge, BridgeSettings, ZenohSettings
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -62,8 +59,6 @@ async def run_bridge(options: BridgeOptions) -> None:
 
 def build_bridge(options: BridgeOptions) -> Bridge:
     """Create the bridge. Raises `InputError`, `BridgeSettingError`."""
-    from forebay.client.bridge import Bridge, BridgeSettings, ZenohSettings
-
     settings = BridgeSettings(options.network, tuple(options.outward), tuple(options.inward), options.prefix)
     session = ZenohSettings(options.file, options.mode, tuple(options.connect), tuple(options.zenoh_listen))
     keys, peers = dict(map(parse_key, options.keys)), tuple(options.peers)

@@ -11,6 +11,14 @@ from forebay.cli.durations import duration_option
 from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_CONDUIT, ConduitAddressOption, Output, OutputOption, TlsOption
 from forebay.cli.terminal import echo
+lazy from forebay.cli.async_runner import run_call, run_loop
+lazy from forebay.cli.conduit import subscriptions as commands
+lazy from forebay.cli.conduit.bridge import BridgeOptions, run_bridge
+lazy from forebay.cli.conduit.edge import edge_settings, publish_embedded, subscribe_embedded
+lazy from forebay.cli.conduit.publish import PublishOptions, publish_by_service
+lazy from forebay.cli.conduit.subscribe import SubscribeOptions, subscribe_by_service, subscribe_durable
+lazy from forebay.cli.conduit.views import close_session, run_query, show_declarations, show_peers, watch_peers
+lazy from forebay.runtime import configure_logs
 
 HELP = """Publish and subscribe to samples, and inspect peers and declarations.
 
@@ -155,10 +163,6 @@ def bridge(
     The URI /plant/oven maps to the key plant/oven. Requires the zenoh extra. While zenoh is unavailable, samples for it
     are dropped and counted, so conduit nodes are not blocked.
     """
-    from forebay.cli.async_runner import run_loop
-    from forebay.cli.conduit.bridge import BridgeOptions, run_bridge
-    from forebay.runtime import configure_logs
-
     configure_logs("info")
     everything = ["/**"]
     options = BridgeOptions(
@@ -252,8 +256,6 @@ def pub(
     wait if some were queued in the Spill. Samples without subscribers count as accepted and as unmatched. Samples count
     as lost if a durable subscription does not receive them because its node is unreachable.
     """
-    from forebay.cli.conduit.publish import PublishOptions, publish_by_service
-
     if durable and unreliable:
         raise InputError("--durable needs acknowledgements", "Omit --unreliable.")
     reliable = True if durable else False if unreliable else None
@@ -262,8 +264,6 @@ def pub(
     _check_device(device, join, key)
     _warn_without_join(device, join, key)
     if join:
-        from forebay.cli.conduit.edge import edge_settings, publish_embedded
-
         _run(publish_embedded(options, source, edge_settings(listen, join, key or [], device), output))
     else:
         _run(publish_by_service(options, source, address, tls, output))
@@ -320,15 +320,11 @@ def sub(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Print samples as they arrive, each with its URI and the ID of the publishing peer."""
-    from forebay.cli.conduit.subscribe import SubscribeOptions, subscribe_by_service, subscribe_durable
-
     wanted = SubscribeOptions(pattern, limit, history, mode, slow, raw)
     _warn_without_join(device, join, key)
     if durable:
         _run(subscribe_durable(wanted, durable, address, tls, output, embedded=bool(join)))
     elif join:
-        from forebay.cli.conduit.edge import edge_settings, subscribe_embedded
-
         _run(subscribe_embedded(wanted, edge_settings(listen, join, key or [], device), output))
     else:
         _run(subscribe_by_service(wanted, address, tls, output))
@@ -342,8 +338,6 @@ def peers(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Show the node's status and its connected peers."""
-    from forebay.cli.conduit.views import show_peers, watch_peers
-
     _run((watch_peers if watch else show_peers)(address, tls, output))
 
 
@@ -360,8 +354,6 @@ def declarations(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """List the resources, publishers, subscribers and other entries that the node and its peers have declared."""
-    from forebay.cli.conduit.views import show_declarations
-
     _run(show_declarations(prefix, kind, peer, address, tls, output))
 
 
@@ -375,8 +367,6 @@ def query(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Query all peers and print their replies. Exits with status 1 if a peer did not reply."""
-    from forebay.cli.conduit.views import run_query
-
     _run(run_query(pattern, payload, deadline, address, tls, output))
 
 
@@ -394,8 +384,6 @@ def close(
 
     If a peer is gone for good, pass its ID so that publishers stop waiting for its durable subscriptions.
     """
-    from forebay.cli.conduit.views import close_session
-
     _run(close_session(peer, reason, address, tls))
 
 
@@ -443,8 +431,6 @@ def create_subscription(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Create a durable subscription, or change its limits. Read it with `forebay conduit sub --durable`."""
-    from forebay.cli.conduit import subscriptions as commands
-
     _run(
         commands.create_subscription(
             name, pattern, max_samples, max_bytes, max_stored_bytes, overflow, address, tls, output
@@ -457,8 +443,6 @@ def list_subscriptions(
     address: ConduitAddressOption = DEFAULT_CONDUIT, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
     """List the durable subscriptions and their backlogs."""
-    from forebay.cli.conduit import subscriptions as commands
-
     _run(commands.list_subscriptions(address, tls, output))
 
 
@@ -470,8 +454,6 @@ def show_subscription(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Show a durable subscription's settings and backlog."""
-    from forebay.cli.conduit import subscriptions as commands
-
     _run(commands.show_subscription(name, address, tls, output))
 
 
@@ -480,14 +462,10 @@ def delete_subscription(
     name: NameArgument, address: ConduitAddressOption = DEFAULT_CONDUIT, tls: TlsOption = None
 ) -> None:
     """Delete a durable subscription and its unacknowledged samples."""
-    from forebay.cli.conduit import subscriptions as commands
-
     _run(commands.delete_subscription(name, address, tls))
 
 
 def _run(command: Coroutine[Any, Any, None]) -> None:
-    from forebay.cli.async_runner import run_call
-
     run_call(command)
 
 

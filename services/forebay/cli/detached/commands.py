@@ -8,6 +8,8 @@ from typing import Annotated
 import typer
 
 from forebay.cli.options import DEFAULT_ADDRESS, DEFAULT_STORE, Output, OutputOption, TlsOption, local_store
+lazy from forebay.cli import async_runner
+lazy from forebay.cli.detached import views
 
 HELP = "List, reattach or purge the messages of StoreQueues and Peerfeeds that have left the configuration."
 
@@ -35,9 +37,6 @@ group = typer.Typer(no_args_is_help=True, help=HELP)
 @group.command("list", epilog="Example: `forebay detached list`")
 def list_(address: AddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
     """List detached data, with its message count and the time until it is purged."""
-    from forebay.cli import async_runner
-    from forebay.cli.detached import views
-
     async_runner.run_call(views.list_detached(address, tls, output))
 
 
@@ -54,9 +53,6 @@ def reattach(
 
     That StoreQueue or Peerfeed does not have to exist yet: you can create it afterward.
     """
-    from forebay.cli import async_runner
-    from forebay.cli.detached import views
-
     async_runner.run_call(views.reattach(source, target, swap, address, tls, output))
 
 
@@ -68,7 +64,4 @@ def purge(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Delete detached data now. This cannot be undone."""
-    from forebay.cli import async_runner
-    from forebay.cli.detached import views
-
     async_runner.run_call(views.purge_detached(source, address, tls, output))

@@ -4,7 +4,7 @@ import inspect
 import os
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
@@ -22,12 +22,16 @@ from forebay.cli.options import (
     TlsOption,
     TracesOption,
 )
-
-if TYPE_CHECKING:
-    from forebay.common.network.address import Address
-    from forebay.hosting.default_broker import DefaultBroker
-    from forebay.hosting.host_options import HostOptions
-    from forebay.hosting.service_kind import ServiceKind
+lazy from forebay.cli.hosting.delays import parse_delays
+lazy from forebay.cli.hosting.run import UpOptions, run_up
+lazy from forebay.cli.hosting.serve import run_serve
+lazy from forebay.cli.hosting.serve_pod import run_pod
+lazy from forebay.common.network.address import Address
+lazy from forebay.hosting.default_broker import DefaultBroker, parse_host, parse_ports, read_login
+lazy from forebay.hosting.host_options import HostOptions
+lazy from forebay.hosting.service_group import ServiceGroupConfig
+lazy from forebay.hosting.service_kind import KINDS, ServiceKind
+lazy from forebay.runtime import DrainSettings
 
 BROKER_PANEL = "Without -f"
 FEED_PANEL = "Feeding an Outfeed"
@@ -139,12 +143,6 @@ def up(
     job) runs as a child process in two cases: it sets `archive.interval`, or its job is `compact-spill` and it sets a
     `threshold`. Running a Compaction requires the spark extra.
     """
-    from forebay.cli.hosting.delays import parse_delays
-    from forebay.cli.hosting.run import UpOptions, run_up
-    from forebay.hosting.default_broker import DefaultBroker, parse_host, parse_ports, read_login
-    from forebay.hosting.host_options import HostOptions
-    from forebay.hosting.service_group import ServiceGroupConfig
-
     if files and (listen or port):
         raise InputError("--listen and --port cannot be combined with -f", "Set spec.listeners in the manifests.")
     if offer and not files:
@@ -230,10 +228,6 @@ def _add(title: str, example: str, *, uses_redis: bool = True) -> None:
         drain_calls: CallsOption = 10.0,
         drain_total: TotalOption = 25.0,
     ) -> None:
-        from forebay.hosting.host_options import HostOptions
-        from forebay.hosting.service_kind import KINDS
-        from forebay.runtime import DrainSettings
-
         drain = DrainSettings(drain_endpoints, drain_calls, drain_total)
         hosting = HostOptions(data, tls, insecure, operator, traces, drain, http, require_login=require_login)
         _serve(KINDS[title], hosting, files, config, name, redis)
@@ -263,13 +257,8 @@ def _serve(
     kind: ServiceKind, hosting: HostOptions, files: list[Path] | None, config: Path | None, name: str, redis: str
 ) -> None:
     if files and not config:
-        from forebay.cli.hosting.serve import run_serve
-        from forebay.hosting.service_group import ServiceGroupConfig
-
         run_serve(ServiceGroupConfig(hosting, files, redis), kind, name)
     elif config and not files:
-        from forebay.cli.hosting.serve_pod import run_pod
-
         run_pod(hosting, kind, config, name)
     else:
         raise InputError("specify exactly one of -f and --config")

@@ -40,6 +40,7 @@ from forebay.hosting.selection import (
 from forebay.hosting.service_group import ServiceGroup, ServiceGroupConfig, open_service_group
 from forebay.hosting.spill_compactions import LocalCompactions, run_compactions
 from forebay.runtime import configure_logs
+lazy from forebay.cli.spill.location import location_from_manifests
 
 STOPPED = "the services were stopped"
 
@@ -139,7 +140,6 @@ def prepare_compaction(
 
     Other services whose start is delayed, and the other compactions, do not start until this job has ended.
     """
-    from forebay.cli.spill.location import location_from_manifests  # imports the Redis client
 
     def release() -> None:
         group.release()

@@ -15,6 +15,19 @@ from forebay.cli.options import Output, OutputOption
 from forebay.cli.store.commands import AcceptDataLossOption
 from forebay.cli.store.commands import promote as promote_at
 from forebay.common.termination import exit_on_sigterm
+lazy from forebay.api.v1alpha1 import Store
+lazy from forebay.backup.archive import BACKUP_KINDS
+lazy from forebay.cli.async_runner import run_call
+lazy from forebay.cli.backup.save import back_up
+lazy from forebay.cli.kubectl.access import check_access, show_access
+lazy from forebay.cli.kubectl.callers import show_callers
+lazy from forebay.cli.kubectl.clients import save_client, show_clients
+lazy from forebay.cli.kubectl.cluster import resolve_service
+lazy from forebay.cli.kubectl.console import run_console
+lazy from forebay.cli.kubectl.purges import show_purges
+lazy from forebay.cli.kubectl.restore import RestoreOptions, restore_volume
+lazy from forebay.cli.kubectl.service_connection import cancel_on_signal, forwarded, prepare_connection
+lazy from forebay.cli.kubectl.tree_view import show_status
 
 
 @cluster_options
@@ -31,8 +44,6 @@ def status(
 
     KIND is any Forebay kind, or its plural or short name, e.g. store/main or sq/orders.
     """
-    from forebay.cli.kubectl.tree_view import show_status
-
     show_status(replace(kubectl, all_namespaces=all_namespaces), resource, output)
 
 
@@ -51,8 +62,6 @@ def console(
     The console is limited by the permissions of your kubeconfig, and by the services' access rules for the certificate
     that --client selects.
     """
-    from forebay.cli.kubectl.console import run_console
-
     run_console(kubectl, client, console_address("--listen", listen, insecure))
 
 
@@ -77,9 +86,6 @@ def clients(
     The names come from `spec.clients`; `kubectl` is always included. --save writes a client's certificate to files that
     only you can read. Pass their directory to the `--tls` option of `forebay`.
     """
-    from forebay.cli.kubectl.callers import show_callers
-    from forebay.cli.kubectl.clients import save_client, show_clients
-
     if save and everybody:
         raise InputError("--all cannot be used with --save", "Remove one of them.")
     if save:
@@ -106,8 +112,6 @@ def access(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Show a service's authorization rules (`spec.access`) and the clients that each rule matches."""
-    from forebay.cli.kubectl.access import check_access, show_access
-
     if check:
         check_access(kubectl, service, *check, output)
     else:
@@ -122,8 +126,6 @@ def purges(
 
     A deleted service's keys are retained for the Spill's `spec.detachedRetention`; then a Job deletes them.
     """
-    from forebay.cli.kubectl.purges import show_purges
-
     show_purges(replace(kubectl, all_namespaces=all_namespaces), output)
 
 
@@ -137,12 +139,6 @@ def backup(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Take a consistent, checksummed backup of a running Store or Outfeed, and save it on this machine."""
-    from forebay.backup.archive import BACKUP_KINDS
-    from forebay.cli.async_runner import run_call
-    from forebay.cli.backup.save import back_up
-    from forebay.cli.kubectl.cluster import resolve_service
-    from forebay.cli.kubectl.service_connection import cancel_on_signal, forwarded, prepare_connection
-
     found = resolve_service(kubectl, service)
     if found.kind not in BACKUP_KINDS:
         raise InputError(f"{service} cannot be backed up", "Specify a Store or an Outfeed, e.g. store/main.")
@@ -182,8 +178,6 @@ def restore(
 
     The command refuses to run if the service or one of its volumes exists.
     """
-    from forebay.cli.kubectl.restore import RestoreOptions, restore_volume
-
     options = RestoreOptions(name, size, storage_class, image, manifests or ())
     with exit_on_sigterm():
         restore_volume(kubectl, file, options, output)
@@ -203,10 +197,6 @@ def promote(
 
     Without --accept-data-loss, the command only shows what could be lost.
     """
-    from forebay.api.v1alpha1 import Store
-    from forebay.cli.kubectl.cluster import resolve_service
-    from forebay.cli.kubectl.service_connection import forwarded, prepare_connection
-
     found = resolve_service(kubectl, store, ["Store"])
     if not (isinstance(found, Store) and found.spec.mirrors):
         raise InputError(f"{store} is not a Store with mirrors", "Only such a Store has a primary.")

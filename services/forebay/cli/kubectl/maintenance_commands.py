@@ -6,6 +6,7 @@ import typer
 
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.options import cluster_options
+lazy from forebay.cli.kubectl import maintenance
 
 ResourceArgument = Annotated[str, typer.Argument(metavar="KIND/NAME", help="The kind and name of a resource.")]
 
@@ -16,40 +17,30 @@ def pause(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
 
     The resource's pods keep running.
     """
-    from forebay.cli.kubectl import maintenance
-
     maintenance.pause(kubectl, resource)
 
 
 @cluster_options
 def stop(service: ResourceArgument, *, kubectl: Kubectl) -> None:
     """Stop the pods of a service until `resume`, and wait until they have ended. Its data is kept."""
-    from forebay.cli.kubectl import maintenance
-
     maintenance.stop(kubectl, service)
 
 
 @cluster_options
 def resume(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
     """Undo `pause` or `stop`."""
-    from forebay.cli.kubectl import maintenance
-
     maintenance.resume(kubectl, resource)
 
 
 @cluster_options
 def suspend(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
     """Suspend a Compaction, a ScheduledBackup or a RouterLink, until `unsuspend`."""
-    from forebay.cli.kubectl import maintenance
-
     maintenance.suspend(kubectl, resource)
 
 
 @cluster_options
 def unsuspend(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
     """Undo `suspend`."""
-    from forebay.cli.kubectl import maintenance
-
     maintenance.unsuspend(kubectl, resource)
 
 
@@ -58,8 +49,6 @@ def backup_now(
     name: Annotated[str, typer.Argument(metavar="NAME", help="The name of a ScheduledBackup.")], *, kubectl: Kubectl
 ) -> None:
     """Start an extra run of a ScheduledBackup."""
-    from forebay.cli.kubectl import maintenance
-
     maintenance.request_backup(kubectl, name)
 
 
@@ -70,6 +59,4 @@ def purge_now(
     kubectl: Kubectl,
 ) -> None:
     """Delete the Redis keys that a deleted service has left on a Spill, before their retention period ends."""
-    from forebay.cli.kubectl import maintenance
-
     maintenance.request_purge(kubectl, uid)

@@ -17,6 +17,7 @@ from typer.models import CommandInfo
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.options import ClientOption, PodOption, ServiceArgument, cluster_options, set_parameters
 from forebay.cli.service_groups import ServiceGroup
+lazy from forebay.cli.kubectl.service_connection import connect
 
 Command = Callable[..., None]
 ADDRESS_PARAMETERS = {"address", "addresses"}
@@ -75,8 +76,6 @@ def _through_tunnel(command: Command, group: ServiceGroup, path: str) -> Command
 
     @wraps(command)
     def run(*, service_name: str, service_pod: str, service_client: str, kubectl: Kubectl, **arguments: Any) -> None:
-        from forebay.cli.kubectl.service_connection import connect
-
         all_pods = _uses_subscriptions(path, arguments)
         with connect(kubectl, service_name, group.kinds, service_client, service_pod, all_pods=all_pods) as (
             address,

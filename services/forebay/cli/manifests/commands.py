@@ -9,6 +9,10 @@ from forebay.cli.manifests.examples import next_steps, select, write_examples
 from forebay.cli.options import DataOption, FilesOption, Output, OutputOption, TlsOption
 from forebay.cli.terminal import echo
 from forebay.common.plurals import Count
+lazy from forebay.cli.async_runner import run_loop
+lazy from forebay.cli.manifests.apply import ApplyMode, apply_files
+lazy from forebay.cli.manifests.importers import import_files
+lazy from forebay.cli.manifests.validate import validate_files
 
 ProtectOption = Annotated[
     bool,
@@ -45,8 +49,6 @@ def validate(files: FilesOption, output: OutputOption = Output.TABLE) -> None:
     It also warns about default settings that can lose messages or stop their flow. Warnings do not change the exit
     status.
     """
-    from forebay.cli.manifests.validate import validate_files
-
     validate_files(files, output)
 
 
@@ -77,9 +79,6 @@ def apply(
     new resources are recorded there. A service that is down is skipped. The exit status is 1 in that case, or if a
     resource was not applied.
     """
-    from forebay.cli.async_runner import run_loop
-    from forebay.cli.manifests.apply import ApplyMode, apply_files
-
     run_loop(apply_files(files, address or [], data, tls, output, ApplyMode(merge, dry_run)))
 
 
@@ -111,6 +110,4 @@ def import_(
     If the directory already has a Store, a RabbitMQ or Mosquitto import is merged into it, and your edits are kept. The
     other imports overwrite no file. Passwords are written to a separate file that only you can read.
     """
-    from forebay.cli.manifests.importers import import_files
-
     import_files(files, to, name, output, protect=protect)

@@ -11,6 +11,13 @@ from forebay.cli.errors import InputError
 from forebay.cli.manifests.commands import ProtectOption
 from forebay.cli.options import DEFAULT_STORE, Output, OutputOption, StoreAddressOption, TlsOption
 from forebay.cli.store.login import UsernameOption, logged_in
+lazy from forebay.cli.async_runner import run_loop
+lazy from forebay.cli.migrate.mosquitto import Job as MosquittoJob
+lazy from forebay.cli.migrate.mosquitto import migrate_mosquitto
+lazy from forebay.cli.migrate.rabbitmq import Job, migrate_rabbitmq, return_to_rabbitmq
+lazy from forebay.migration.rabbitmq.endpoint import STORE as STORE_BROKER
+lazy from forebay.migration.rabbitmq.endpoint import read_endpoint
+lazy from forebay.migration.rabbitmq.survey import Selection
 
 DEFINITIONS = "Definitions"
 MESSAGES = "Messages"
@@ -137,11 +144,6 @@ def rabbitmq(
         raise InputError("there is nothing to do", "Add --dry-run, --to DIR, --move or --follow.")
     idle_seconds = _idle_seconds(idle_timeout, follow=follow)
 
-    from forebay.cli.async_runner import run_loop
-    from forebay.cli.migrate.rabbitmq import Job, migrate_rabbitmq
-    from forebay.migration.rabbitmq.endpoint import read_endpoint
-    from forebay.migration.rabbitmq.survey import Selection
-
     job = Job(
         dry_run=dry_run,
         directory=to,
@@ -217,11 +219,6 @@ def to_rabbitmq(
     """
     idle_seconds = _idle_seconds(idle_timeout, follow=follow)
 
-    from forebay.cli.async_runner import run_loop
-    from forebay.cli.migrate.rabbitmq import Job, return_to_rabbitmq
-    from forebay.migration.rabbitmq import endpoint
-    from forebay.migration.rabbitmq.survey import Selection
-
     job = Job(
         dry_run=dry_run,
         moves=not dry_run,
@@ -232,10 +229,10 @@ def to_rabbitmq(
         duplicates=duplicates,
         output=output,
     )
-    store = endpoint.read_endpoint(
-        store_url, store_amqp_url, store_ca_file, endpoint.STORE, cert_file=store_cert_file, key_file=store_key_file
+    store = read_endpoint(
+        store_url, store_amqp_url, store_ca_file, STORE_BROKER, cert_file=store_cert_file, key_file=store_key_file
     )
-    target = endpoint.read_endpoint(url, amqp_url, ca_file, cert_file=cert_file, key_file=key_file)
+    target = read_endpoint(url, amqp_url, ca_file, cert_file=cert_file, key_file=key_file)
     run_loop(return_to_rabbitmq(store, target, job))
 
 
@@ -285,9 +282,6 @@ def mosquitto(
     if manifests and not dry_run:
         raise InputError("-f applies only to --dry-run", "Add --dry-run, or omit it.")
 
-    from forebay.cli.async_runner import run_loop
-    from forebay.cli.migrate.mosquitto import Job, migrate_mosquitto
-
     with logged_in(username, virtual_host):
-        job = Job(path, dry_run, allow_snapshot, retry_timeout, output, manifests or ())
+        job = MosquittoJob(path, dry_run, allow_snapshot, retry_timeout, output, manifests or ())
         run_loop(migrate_mosquitto(address, tls, job))

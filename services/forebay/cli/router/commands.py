@@ -7,6 +7,9 @@ import typer
 
 from forebay.cli.durations import duration_option
 from forebay.cli.options import DEFAULT_ROUTER, Output, OutputOption, RouterAddressOption, TlsOption
+lazy from forebay.cli.async_runner import run_call
+lazy from forebay.cli.router.send import SendOptions, send_message
+lazy from forebay.cli.router.views import show_alarms, show_threads, trace_messages, watch_alarms
 
 HELP = """Send messages through a router, and inspect its threads, alarms and traffic.
 
@@ -68,8 +71,6 @@ def send(
 
     Exit with status 1 if it is dropped or its outcome is unknown.
     """
-    from forebay.cli.router.send import SendOptions, send_message
-
     options = SendOptions(recipient, name, body, field or [], group, urgent, ttl, reply, sender, balanced, handled)
     _run(send_message(options, address, tls, output))
 
@@ -88,8 +89,6 @@ def threads(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """List all threads of the router's domain, with their groups."""
-    from forebay.cli.router.views import show_threads
-
     _run(show_threads(prefix, address, tls, output, routers=routers))
 
 
@@ -105,8 +104,6 @@ def alarms(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """List the active alarms of the domain, oldest first."""
-    from forebay.cli.router.views import show_alarms, watch_alarms
-
     _run((watch_alarms if watch else show_alarms)(clear or [], address, tls, output))
 
 
@@ -127,12 +124,8 @@ def trace(
     output: OutputOption = Output.TABLE,
 ) -> None:
     """Print messages as they pass the router, with sender, recipient, and next hop or drop reason."""
-    from forebay.cli.router.views import trace_messages
-
     _run(trace_messages(target, limit, address, tls, output))
 
 
 def _run(command: Coroutine[Any, Any, None]) -> None:
-    from forebay.cli.async_runner import run_call
-
     run_call(command)

@@ -3,6 +3,8 @@
 import typer
 
 from forebay.cli.options import DEFAULT_SHOVEL, Output, OutputOption, ShovelAddressOption, TlsOption
+lazy from forebay.cli.async_runner import run_call
+lazy from forebay.cli.shovel.views import show_status
 
 group = typer.Typer(no_args_is_help=True, help="Inspect a shovel, which moves messages from one service to another.")
 
@@ -17,7 +19,4 @@ def status(
     address: ShovelAddressOption = DEFAULT_SHOVEL, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
     """Show a shovel's state, backlog, lag and counters, and its endpoints with their problems."""
-    from forebay.cli.async_runner import run_call
-    from forebay.cli.shovel.views import show_status
-
     run_call(show_status(address, tls, output))

@@ -11,6 +11,11 @@ import typer
 from forebay.api.jobs.spark_options import CONF
 from forebay.cli.options import AnyFilesOption, DataOption, Output, OutputOption, RedisOption
 from forebay.cli.spark.options import runs_job
+lazy from forebay.cli.spark.gaps import print_gaps
+lazy from forebay.cli.spark.launcher import install_s3_libraries, run_job
+lazy from forebay.cli.spark.preview import print_preview
+lazy from forebay.cli.spark.stored_bytes import print_compaction
+lazy from forebay.cli.spill.location import location_from_manifests, location_from_options
 
 group = typer.Typer(no_args_is_help=True)
 ShortOutputOption = Annotated[Output, typer.Option("-o", help="Output format.")]
@@ -27,8 +32,6 @@ class SpillService(StrEnum):
 
 
 def _run(job: Sequence[str], output: Output, *printer: Callable[[Mapping[str, Any]], None]) -> None:
-    from forebay.cli.spark.launcher import run_job
-
     run_job(job, output, *printer)
 
 
@@ -65,8 +68,6 @@ def preview(job: list[str], output: OutputOption = Output.TABLE) -> None:
     It shows sample rows, and the values that do not fit the schema. The sample is the first messages of a queue, or a
     mix of old and new rows of a table. The command does not reserve the queue, and removes or writes nothing.
     """
-    from forebay.cli.spark.preview import print_preview
-
     _run(job, output, print_preview)
 
 
@@ -91,8 +92,6 @@ def convert_archive(job: list[str], output: ShortOutputOption = Output.TABLE) ->
 @runs_job("gaps", common=(CONF,))
 def gaps(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
     """List the messages or changes that are missing from an archive. The archive can keep running."""
-    from forebay.cli.spark.gaps import print_gaps
-
     _run(job, output, print_gaps)
 
 
@@ -142,9 +141,6 @@ def compact(
     In an Outfeed's backlogs, duplicates and entries over the limits are dropped. Exits with status 1 if any backlog
     could not be compacted.
     """
-    from forebay.cli.spark.stored_bytes import print_compaction
-    from forebay.cli.spill.location import location_from_manifests, location_from_options
-
     location: AbstractContextManager[Sequence[str]]
     if files:
         location = location_from_manifests(files, data, name, redis)
@@ -187,6 +183,4 @@ def verify(job: list[str], output: OutputOption = Output.TABLE) -> None:
 @group.command("install-s3", epilog="Example: `forebay spark install-s3`")
 def install_s3() -> None:
     """Download the Java libraries for S3 URIs from Maven Central into ~/.cache/forebay (690 MB)."""
-    from forebay.cli.spark.launcher import install_s3_libraries
-
     raise typer.Exit(install_s3_libraries())

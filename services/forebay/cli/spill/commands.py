@@ -7,6 +7,10 @@ import typer
 
 from forebay.cli.durations import duration_option
 from forebay.cli.options import Output, OutputOption
+lazy from forebay.cli.async_runner import run_loop
+lazy from forebay.cli.spill.purge import purge_service, read_url
+lazy from forebay.cli.spill.tls_proxy import serve_tls
+lazy from forebay.runtime import configure_logs
 
 group = typer.Typer(no_args_is_help=True, help="Manage the data that services store in Redis.")
 
@@ -41,10 +45,6 @@ def purge(
     Nothing is deleted if the service is still running. The command is safe to repeat. The exit status is 1 if the
     service is running, and 3 if Redis is unavailable.
     """
-    from forebay.cli.async_runner import run_loop
-    from forebay.cli.spill.purge import purge_service, read_url
-    from forebay.runtime import configure_logs
-
     configure_logs("warning")
     run_loop(purge_service(service, uid, read_url(url, url_file, url_options), wait, output))
 
@@ -56,9 +56,5 @@ def tls_proxy(
     server_port: Annotated[int, typer.Argument(metavar="SERVER_PORT", help="Port of the server on 127.0.0.1.")],
 ) -> None:
     """Run a proxy that accepts TLS connections for the Valkey server in the pod of a managed Spill."""
-    from forebay.cli.async_runner import run_loop
-    from forebay.cli.spill.tls_proxy import serve_tls
-    from forebay.runtime import configure_logs
-
     configure_logs("info")
     run_loop(serve_tls(directory, port, server_port))

@@ -6,6 +6,8 @@ from typing import Annotated
 import typer
 
 from forebay.cli.options import AnyFilesOption, DataOption, Output, OutputOption, TlsOption
+lazy from forebay.cli.async_runner import run_call
+lazy from forebay.cli.status.report import show_status
 
 
 def status(
@@ -24,7 +26,4 @@ def status(
     none, it tries the default address of each kind of service. The exit status is 1 if a service has a problem, and 3
     if a service is unreachable.
     """
-    from forebay.cli.async_runner import run_call
-    from forebay.cli.status.report import show_status
-
     run_call(show_status(files or [], address or [], data, tls, output))

@@ -16,6 +16,9 @@ from forebay.client.urls import without_login
 from forebay.common.private_sockets import private_address
 from forebay.hosting.local_services import read_record
 from forebay.pb.config.v1 import config_pb2 as pb
+lazy from forebay.api import read_files
+lazy from forebay.hosting.addresses import names_by_address
+lazy from forebay.hosting.selection import all_services
 
 TIMEOUT = 10.0
 DEFAULT_ADDRESSES = {
@@ -77,10 +80,6 @@ def is_refused(problem: str) -> bool:
 def _from_manifests(files: Sequence[Path]) -> dict[str, str]:
     if not files:
         return {}
-    # Imported here, because the resource models take longer to load than the rest of the command.
-    from forebay.api import read_files
-    from forebay.hosting.addresses import names_by_address
-    from forebay.hosting.selection import all_services
 
     return names_by_address(all_services(read_files(files)))
 

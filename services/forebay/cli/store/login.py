@@ -5,16 +5,21 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, cast
+from typing import Annotated, Any, cast
 
 import typer
+lazy import grpc
 
 from forebay.cli.errors import InputError
 from forebay.common.password_variable import PASSWORD, USERNAME
 from forebay.common.qualified_names import DEFAULT_HOST
-
-if TYPE_CHECKING:
-    from forebay.client.store.client import Store
+lazy from forebay.client.channels import parse_target
+lazy from forebay.client.store.client import Store
+lazy from forebay.client.urls import is_tls_url, parse_destination, without_login
+lazy from forebay.common.network.address import parse_address
+lazy from forebay.common.network.proxy import grpc_proxy_options
+lazy from forebay.common.security.certificates import CHAIN
+lazy from forebay.pb.store.v1 import store_pb2, store_pb2_grpc
 
 PROBE_SECONDS = 10.0
 """Seconds to wait for a Store's answer to the call that tests whether it needs a login."""
@@ -52,8 +57,6 @@ def logged_in(username: str, virtual_host: str) -> Iterator[None]:
 
 def chosen_host(address: str) -> str:
     """Return the virtual host that applies to names without a `HOST::` prefix."""
-    from forebay.client.urls import parse_destination
-
     option = (_options.get() or {}).get("virtual_host")
     return parse_destination(address, has_tls=True, virtual_host=option).virtual_host or DEFAULT_HOST
 
@@ -63,8 +66,6 @@ def connect(address: str, tls: Path | None, **options: Any) -> Store:
 
     The arguments are those of `Store.connect`.
     """
-    from forebay.client.store.client import Store
-
     options |= _login_from_environment(address, tls) | dict(_options.get() or {})
     return Store.connect(address, tls, **options)
 
@@ -75,9 +76,6 @@ def _login_from_environment(address: str, tls: Path | None) -> dict[str, str]:
     The result is empty if the command has other credentials, or if the Store needs no login. If `address` has a user
     name but no password, only the password is returned.
     """
-    from forebay.client.urls import parse_destination, without_login
-    from forebay.common.security.certificates import CHAIN
-
     given = parse_destination(address, has_tls=True)
     username, password = _variable(USERNAME), _variable(PASSWORD)
     if given.username:
@@ -94,13 +92,6 @@ def _is_trusted(address: str) -> bool:
     If it does, the command ignores the user name and password in the environment, because they may have been set for
     another program. A Store that does not answer is assumed to accept such calls only at a loopback address.
     """
-    import grpc
-
-    from forebay.client.channels import parse_target
-    from forebay.client.urls import is_tls_url
-    from forebay.common.network.address import parse_address
-    from forebay.common.network.proxy import grpc_proxy_options
-    from forebay.pb.store.v1 import store_pb2, store_pb2_grpc
 
     if is_tls_url(address):
         return False

@@ -1,14 +1,13 @@
 """The options with which `browse`, `replay`, `purge` and `trace` select messages."""
 
 from enum import StrEnum
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import typer
 
 from forebay.cli.errors import InputError
-
-if TYPE_CHECKING:
-    from forebay.client import Selector
+lazy from forebay.cli.store.publish import parse_headers
+lazy from forebay.client import Selector
 
 PANEL = "Select messages (all options must match)"
 
@@ -68,8 +67,6 @@ def read_selector(
     """Return the selector of the options, or None if none was given. Raises `InputError`."""
     if not (ids or positions or headers or reason) and routing_key is None and error is None:
         return None
-    from forebay.cli.store.publish import parse_headers
-    from forebay.client import Selector
 
     if "" in (ids or ()) or error == "":
         raise InputError(f"{'--error' if error == '' else '--id'} is empty", "Give it a value, or omit it.")

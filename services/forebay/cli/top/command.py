@@ -6,6 +6,10 @@ from typing import Annotated
 import typer
 
 from forebay.cli.options import DataOption, IntervalOption, OnceOption, Output, OutputOption, TlsOption
+lazy from forebay.cli.async_runner import run_call
+lazy from forebay.cli.top.run import TopOptions, show_top
+lazy from forebay.common.private_sockets import private_address
+lazy from forebay.hosting.local_services import read_record
 
 
 def top(
@@ -33,11 +37,6 @@ def top(
     Without --address, it finds the services as `forebay status` does. With --output json, it prints one object per
     line.
     """
-    from forebay.cli.async_runner import run_call
-    from forebay.cli.top.run import TopOptions, show_top
-    from forebay.common.private_sockets import private_address
-    from forebay.hosting.local_services import read_record
-
     given = [private_address(address, data) for address in addresses or []]
     recorded = {private_address(address, data): name for address, name in read_record(data).items()}
     run_call(show_top(TopOptions(names or [], interval, output, once), given, tls, recorded))

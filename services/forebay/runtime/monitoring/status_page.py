@@ -3,10 +3,10 @@
 from collections.abc import Iterable, Sequence
 from enum import StrEnum
 from functools import cache
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-if TYPE_CHECKING:
-    from jinja2 import Template
+lazy import jinja2
+lazy from jinja2 import Template
 
 REFRESH_SECONDS = 10
 MAX_ALERTS = 5
@@ -73,8 +73,6 @@ def render_status_page(title: str, tables: Iterable[Table], note: str = "", aler
 
 @cache
 def _template() -> Template:
-    import jinja2
-
     environment = jinja2.Environment(
         loader=jinja2.PackageLoader("forebay.runtime"),
         autoescape=True,

@@ -2,16 +2,20 @@
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
+lazy from opentelemetry.propagate import extract
+lazy from opentelemetry.sdk.resources import Resource
+lazy from opentelemetry.sdk.trace import TracerProvider
+lazy from opentelemetry.sdk.trace.export import BatchSpanProcessor
+lazy from opentelemetry.trace import SpanKind
 
 from forebay.common.errors import TracingUnavailableError
 from forebay.common.extras import install_hint
 from forebay.common.network.proxy import grpc_proxy_options
 from forebay.runtime.grpc.handlers import Context
 from forebay.runtime.security.access import HEALTH
-
-if TYPE_CHECKING:
-    from opentelemetry.sdk.trace import TracerProvider
 
 
 class Tracing:
@@ -37,9 +41,6 @@ class OtelTracing(Tracing):
 
     @contextmanager
     def _span(self, method: str, context: Context) -> Iterator[None]:
-        from opentelemetry.propagate import extract
-        from opentelemetry.trace import SpanKind
-
         service, _, name = method.rpartition("/")
         metadata = {key: value for key, value in context.invocation_metadata() or () if isinstance(value, str)}
         attributes = {"rpc.system": "grpc", "rpc.service": service, "rpc.method": name}
@@ -69,11 +70,6 @@ def make_tracing(endpoint: str, service: str) -> Tracing:
 
 def otlp_provider(endpoint: str, service: str) -> TracerProvider:
     """Create a provider that exports spans in batches from a background thread."""
-    from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
-    from opentelemetry.sdk.resources import Resource
-    from opentelemetry.sdk.trace import TracerProvider
-    from opentelemetry.sdk.trace.export import BatchSpanProcessor
-
     attributes: dict[str, Any] = {"service.name": f"forebay-{service}", "service.namespace": "forebay"}
     provider = TracerProvider(resource=Resource.create(attributes))
     options: Any = tuple(grpc_proxy_options(endpoint))
