@@ -40,7 +40,6 @@ BODY_BYTES = 200
 BATCH = 1000
 QUEUE = "orders"
 FORMATS = ("parquet", "delta")
-ALL_QUEUES = ("--all-queues",)
 
 
 class Run(NamedTuple):
@@ -85,8 +84,7 @@ async def measure_formats(rows: int) -> dict[tuple[str, str], Run]:
 
 async def measure_release(rows: int) -> dict[str, Run]:
     async with filled_store(rows) as (server, directory):
-        destination = () if LAST_RELEASE == "0.11.0" else ALL_QUEUES  # its default, for which it has no option
-        return await round_trip(server, rows, directory / LAST_RELEASE, "--format=parquet", destination=destination)
+        return await round_trip(server, rows, directory / LAST_RELEASE, "--format=parquet")
 
 
 async def measure_scripts(rows: int) -> dict[str, float]:
@@ -102,15 +100,13 @@ async def measure_scripts(rows: int) -> dict[str, float]:
     return seconds
 
 
-async def round_trip(
-    server: StoreServer, rows: int, archive: Path, *options: str, destination: tuple[str, ...] = ALL_QUEUES
-) -> dict[str, Run]:
+async def round_trip(server: StoreServer, rows: int, archive: Path, *options: str) -> dict[str, Run]:
     """Move the messages out of the Store and back."""
     runs = {"archive": run_job(server, rows, "archive", "--queue", QUEUE, "--output", str(archive), *options)}
     assert await depth(server) == 0
     async with server.client() as store:
         await store.release(QUEUE)
-    runs["replay"] = run_job(server, rows, "replay", "--input", str(archive), *destination)
+    runs["replay"] = run_job(server, rows, "replay", "--input", str(archive), "--all-queues")
     assert await depth(server) == rows
     for name, run in runs.items():
         parts = ", ".join(f"{seconds:.1f} {kind}" for kind, seconds in run.cpu.items())

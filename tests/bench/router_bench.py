@@ -19,7 +19,7 @@ The rows `release-*` divide CPU time by that of the last release, whose router a
 `release-pool` and `release-pool-4` send with the Python client to a pool of one member and of four, and count all three
 processes. `release-calls-pool` and `release-calls-1024` count only the router. They use stubs, to a pool and to a
 subscriber with a prefetch of 1,024. `release-pool-new` is `release-pool` with a new sender, without the warm-up of 200
-jobs. The targets against 0.11.0 are 0.5 for the Python client, and 0.75 for the stubs.
+jobs. The target is a ratio of at most 1.1.
 """
 
 import argparse
@@ -61,18 +61,18 @@ class ReleaseRow(NamedTuple):
 
     side: str
     counts_clients: bool
-    target: float
-    """The highest ratio of our CPU time to that of release 0.11.0."""
     messages: int = 0
     """The number of messages, if it is not that of the other rows."""
 
 
+RELEASE_TARGET = 1.1
+"""The highest ratio of our CPU time to that of the last release. It allows for noise."""
 RELEASE_ROWS = {
-    "release-pool-new": ReleaseRow("fresh", True, 0.5, messages=10_000),
-    "release-pool": ReleaseRow("worker", True, 0.5),
-    "release-pool-4": ReleaseRow("workers", True, 0.5),
-    "release-calls-pool": ReleaseRow("pool", False, 0.75),
-    "release-calls-1024": ReleaseRow("prefetch", False, 0.75),
+    "release-pool-new": ReleaseRow("fresh", True, messages=10_000),
+    "release-pool": ReleaseRow("worker", True),
+    "release-pool-4": ReleaseRow("workers", True),
+    "release-calls-pool": ReleaseRow("pool", False),
+    "release-calls-1024": ReleaseRow("prefetch", False),
 }
 
 
@@ -221,8 +221,8 @@ async def against_release(rows: Mapping[str, ReleaseRow], messages: int, rounds:
             found = await in_turns(turns, rounds)
             ratio = found["ours"] / found["released"]
             costs = " ".join(f"{name}={nanoseconds / 1000:.1f}µs" for name, nanoseconds in found.items())
-            verdict = "met" if ratio <= row.target else "MISSED"
-            print(f"{title} {costs} ratio={ratio:.2f} target={row.target:g} {verdict}", flush=True)
+            verdict = "met" if ratio <= RELEASE_TARGET else "MISSED"
+            print(f"{title} {costs} ratio={ratio:.2f} target={RELEASE_TARGET:g} {verdict}", flush=True)
 
 
 async def start_requests(stack: AsyncExitStack, side: str, server: Server) -> Requests:

@@ -3,6 +3,7 @@
 import dis
 import inspect
 import re
+from annotationlib import Format
 from argparse import SUPPRESS, ArgumentParser
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -102,7 +103,8 @@ def _parameters(value) -> str:
             return ""
     elif not (inspect.isfunction(value) or inspect.ismethod(value)):
         return ""
-    parameters = [each for each in inspect.signature(value).parameters.values() if each.name != "self"]
+    signature = inspect.signature(value, annotation_format=Format.FORWARDREF)
+    parameters = [each for each in signature.parameters.values() if each.name != "self"]
     words = []
     for index, each in enumerate(parameters):
         if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):

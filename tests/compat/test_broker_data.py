@@ -25,10 +25,12 @@ def release(request):
     return request.param
 
 
-async def start_store(release, source, directory, seconds_later=1):
+async def start_store(release, source, directory, seconds_later=1, *, keeps_uid=False):
     """Start a Store without mirrors on a volume, or on the restored backup."""
     facts = extract(release, "broker", directory)
     server = store_on(directory / source, facts, seconds_later)
+    if keeps_uid:  # The backup location is reserved for it.
+        server.uids["Store/main"] = facts["uids"]["Store/main"]
     if source == "backup":
         [archive] = (directory / "bucket").glob("*.tar")
         await forebay("restore", archive, "--data", server.data)
@@ -130,7 +132,8 @@ def test_repeated_qos_2_publish_is_stored_once(server, channel):
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
 async def upgraded(release, tmp_path_factory):
     """A Store on the primary's volume, after all delays have passed. Each test changes queues of its own."""
-    server = await start_store(release, "primary", tmp_path_factory.mktemp("upgraded"), broker.DELAY_SECONDS + 1)
+    directory = tmp_path_factory.mktemp("upgraded")
+    server = await start_store(release, "primary", directory, broker.DELAY_SECONDS + 1, keeps_uid=True)
     yield server
     await server.close()
 

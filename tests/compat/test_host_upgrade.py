@@ -20,9 +20,10 @@ from support.common.network_namespace import isolated_network
 from support.common.prerequisites import missing
 from support.common.processes import Running
 from support.common.releases import LAST_RELEASE
-from support.common.upgrade_steps import fill_in, shortest_manifests, step_code
+from support.common.upgrade_steps import shortest_manifests
 from support.common.yaml_text import load_yaml_documents
 from support.peers import seaweedfs
+from support.spark.archives import table_rows
 
 pytestmark = [pytest.mark.long("the upgrade of each part has a test of its own"), pytest.mark.external]
 
@@ -41,7 +42,8 @@ ROUTER = "127.0.0.1:17008"
 BROKER = "127.0.0.1:17100"
 EAST_NNTP_PORT = 7130
 
-SITE = "forebay up -f site"
+SITE = "forebay up -f site --no-require-login"
+"""The Store `main` has a StoreUser, and its worker has no login."""
 PASSWORD = "change-me"
 LOGIN = f"FOREBAY_USERNAME=app FOREBAY_PASSWORD={PASSWORD}"
 RUN_BROKER = f"{LOGIN} forebay up --data broker --port grpc=17100 --port health=17101 --console 127.0.0.1:17102"
@@ -51,12 +53,8 @@ ARTICLES = 200
 TORRENT = "0123456789abcdef0123456789abcdef01234567"
 PUBLISH_TO_BROKER = f"""
 from forebay.client.sync import SyncStore
-with SyncStore("{BROKER}"%s) as store:
+with SyncStore("{BROKER}", username="app", password="{PASSWORD}") as store:
     store.publish("orders.new", b"from a program")
-"""
-PRINT_ARCHIVE = """
-import json, pyarrow.dataset
-print(json.dumps([body.decode() for body in pyarrow.dataset.dataset("lake").to_table()["body"].to_pylist()]))
 """
 
 
@@ -107,8 +105,8 @@ def write_shortest_manifests(directory: Path, **peerfeed: object) -> None:
     (directory / "site/shortest.yaml").write_text("\n---\n".join(map(json.dumps, [*manifests.values(), *queues])))
 
 
-def start_services(host: Host, site_options: str = "") -> list[Running]:
-    return [host.start(f"{SITE} {site_options}", "Console:"), host.start(RUN_BROKER, "The broker is ready")]
+def start_services(host: Host) -> list[Running]:
+    return [host.start(SITE, "Console:"), host.start(RUN_BROKER, "The broker is ready")]
 
 
 class Programs:
@@ -172,12 +170,12 @@ def fill_services(host: Host) -> None:
         {articles} | forebay outfeed offer -
         {articles} | forebay outfeed offer - --address {OUTFEED}
         forebay announcer announce {TORRENT} --left 0
-        forebay store declare-queue orders --bind 'orders.#' --address {BROKER}
+        FOREBAY_DATA=broker forebay store declare-queue orders --bind 'orders.#' --address {BROKER}
         mosquitto_sub {MQTT} -i viewer -c -t 'alarms/#' -E
         mosquitto_pub {MQTT} -t alarms/oven -m hot
         mosquitto_pub {MQTT} -t state/oven -m on -r
     """)
-    host.python(PUBLISH_TO_BROKER % "")
+    host.python(PUBLISH_TO_BROKER)
 
 
 def check_waiting_messages(host: Host) -> None:
@@ -195,22 +193,10 @@ def check_waiting_messages(host: Host) -> None:
         until(lambda command=command: host.json(command)[0]["counters"]["accepted"] == ARTICLES)
 
 
-def check_login_step(host: Host) -> None:
-    assert "must log in" in host.python(PUBLISH_TO_BROKER % "", fails=True)
-    host.python(PUBLISH_TO_BROKER % f', username="app", password="{PASSWORD}"')
+def check_broker(host: Host) -> None:
+    host.python(PUBLISH_TO_BROKER)
     command = f"FOREBAY_DATA=broker forebay store browse orders --address {BROKER}"
     assert [message["body"] for message in host.json(command)] == ["from a program"] * 2
-
-
-def check_subscription_step(host: Host) -> None:
-    def limits(name: str) -> dict:
-        shown = host.json(f"forebay conduit subscriptions show {name}")
-        return {field: value for field, value in shown.items() if field.startswith("max_")}
-
-    host.run("forebay conduit subscriptions create new '/unused/**'")
-    assert limits("readings") != limits("new")
-    host.run(fill_in(step_code("--max-stored-bytes"), NAME="readings", URI="'/plant/**'"))
-    assert limits("readings") == limits("new")
 
 
 def check_backups(host: Host) -> None:
@@ -223,13 +209,13 @@ def check_backups(host: Host) -> None:
 def check_recovery(host: Host) -> None:
     host.run("forebay restore store.tar --data recovered && forebay restore outfeed.tar --data recovered")
     write_shortest_manifests(host.directory, port=EAST_NNTP_PORT)
-    host.start(f"{SITE} --data recovered --no-require-login", "Console:")
+    host.start(f"{SITE} --data recovered", "Console:")
     assert bodies(host, f"main --address {STORE}") == ["published", "shoveled"]
     until(lambda: host.json(f"forebay outfeed peers --address {OUTFEED}")[0]["counters"]["accepted"] == ARTICLES)
 
     upload = f"forebay backup upload $BACKUPS --address {STORE}"
     [owner] = set(re.findall(r"--take-over-from\D+?([0-9a-f-]{36})", host.run(upload, fails=True)))
-    host.run(f"{upload} {step_code('--take-over-from')} {owner}")
+    host.run(f"{upload} --take-over-from {owner}")
 
 
 def stored_readings(host: Host) -> set[tuple[str, int]]:
@@ -256,8 +242,7 @@ def test_upgrade_by_the_changelog_loses_nothing_and_keeps_the_programs_working(h
 
     assert [service.stop() for service in services] == [0, 0]
     host.install_new_release()
-    # The Store `main` has a StoreUser, and its worker has no login. The broker takes the step's other remedy.
-    services = start_services(host, step_code("--no-require-login"))
+    services = start_services(host)
 
     programs.check("with the old client")
     readings = programs.stop()
@@ -267,11 +252,9 @@ def test_upgrade_by_the_changelog_loses_nothing_and_keeps_the_programs_working(h
     check_waiting_messages(host)
     orders += send_orders(host, "new")
     host.run(ARCHIVE)
-    assert sorted(json.loads(host.python(PRINT_ARCHIVE))) == sorted(orders)
-    assert not (host.directory / "lake/_delta_log").exists(), "the archive keeps its format"
+    assert sorted(body.decode() for (body,) in table_rows(host.directory / "lake", "body")) == sorted(orders)
 
-    check_login_step(host)
-    check_subscription_step(host)
+    check_broker(host)
     assert readings <= stored_readings(host)
     check_backups(host)
     assert [service.stop() for service in services] == [0, 0]

@@ -28,8 +28,6 @@ EXAMPLE_TESTS = [
     "shovel/test_telemetry.py",
 ]
 """The integration tests that run the other examples."""
-OF_THE_NEW_RECIPE = "test_guide_shows_the_code_of_the_example", "test_recipe_serves_from_forked_workers_across_a_reload"
-"""These describe today's `examples/wsgi`, whose routes differ from the released one. That runs its own tests."""
 
 
 @pytest.fixture(scope="module")
@@ -77,8 +75,7 @@ def test_pipeline_demo_reconciles_its_counts(tree):
 @pytest.mark.parametrize("file", EXAMPLE_TESTS)
 def test_example_passes_the_tests_of_its_successor(tree, file):
     options = "--tb=short", "-m", "not long", "-o", "faulthandler_timeout=0"
-    selection = "-k", " and ".join(f"not {name}" for name in OF_THE_NEW_RECIPE)
-    run(tree, sys.executable, "-m", "pytest", *options, *selection, f"tests/integration/{file}")
+    run(tree, sys.executable, "-m", "pytest", *options, f"tests/integration/{file}")
 
 
 def tutorials(docs):

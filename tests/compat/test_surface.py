@@ -12,11 +12,7 @@ from compat.surface import breaks, cli_surface, crd_surface, documented_python_s
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.yaml_text import load_yaml
 
-WITHDRAWN = (
-    "forebay.client.router:Thread.discards_unawaited_replies",
-    "forebay.client.router:Thread.expects_successor",
-    "forebay.client.router:Thread.stopped",
-)
+WITHDRAWN = ()
 """The pinned names that the next release removes. Empty this when that release is recorded."""
 
 
@@ -32,10 +28,9 @@ def test_documented_python_names_of_the_last_release_keep_working():
     assert breaks(released, current) == [f"{name} is missing" for name in WITHDRAWN]
 
 
-@pytest.mark.parametrize("name", WITHDRAWN)
-def test_changelog_names_what_is_withdrawn(name):
+def test_changelog_names_what_is_withdrawn():
     next_release = (CHECKOUT / "CHANGELOG.md").read_text().split("\n## ")[1]
-    assert f"`{name.rpartition('.')[2]}`" in next_release
+    assert [name for name in WITHDRAWN if f"`{name.rpartition('.')[2]}`" not in next_release] == []
 
 
 def test_documented_commands_of_the_last_release_keep_working():

@@ -33,6 +33,8 @@ class Site(ClusterNamespace):
         self.manifests = {f"{body['kind']}/{body['metadata']['name']}": body for body in bodies}
         """The user's manifests, by kind and name."""
         self.spec("Store/shop")["clients"] = ["till"]
+        self.spec("Store/main")["clients"] = ["till"]
+        self.spec("ConduitNode/plant")["allowAnonymous"] = True  # The device has no key.
         self.spec("Router/office")["clients"] = ["prices"]
         self.spec("Outfeed/main")["listeners"] = {"nntp": {"users": [_LOGIN]}}
 
@@ -81,11 +83,12 @@ _LOGIN = {"username": "news", "passwordFrom": {"secretRef": {"name": "feeder", "
 def _additions(bucket: dict[str, str]) -> list[Body]:
     """Return the shortest manifests of the kinds that need a cluster, and a feed with a password but no TLS."""
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    feed = {"port": 1119, "auth": _LOGIN, "tls": {"mode": "none"}}
     return [
         {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "bucket"}, "stringData": bucket},
         {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "feeder"}, "stringData": {"password": "change-me"}},
         {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "lake"}, "spec": claim},
-        resource("Peerfeed", "partner", outfeedRef={"name": "news"}, hosts=["main-outfeed"], port=1119, auth=_LOGIN),
+        resource("Peerfeed", "partner", outfeedRef={"name": "news"}, hosts=["main-outfeed"], **feed),
         resource(
             "ScheduledBackup",
             "main",

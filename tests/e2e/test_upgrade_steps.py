@@ -21,7 +21,7 @@ from support.common.environment import CHECKOUT
 from support.common.manual import shell_script
 from support.common.prerequisites import missing
 from support.common.releases import COMMITS, LAST_RELEASE
-from support.common.upgrade_steps import fill_in, step_code
+from support.common.upgrade_steps import fill_in
 from support.kube.apiserver import install_crds
 from support.kube.helm_chart import chart_of
 from support.peers import seaweedfs
@@ -121,15 +121,11 @@ def back_up(site: Site) -> None:
 
 
 def follow_steps_before_the_chart(site: Site) -> None:
-    assert "till" in site.run(fill_in(step_code("kubectl forebay clients"), KIND="store", NAME="main"))
-    site.spec("Store/main")["clients"] = ["till"]
-    site.spec("Announcer/main")["externalService"] = {"type": "LoadBalancer"}
-    site.spec("ConduitNode/main")["externalService"] = {"type": "ClusterIP"}
+    """Take the backups, and keep one service on its image, as "Upgrade one service first" describes."""
     site.spec("Outfeed/news")["image"] = site.release.image
     site.apply_manifests()
     back_up(site)
     site.run("kubectl forebay backup store/main main.tar")
-    site.run(fill_in(step_code("paused=true"), NAME="plant"))
 
 
 def upgrade_commands(heading: str) -> str:
@@ -159,20 +155,10 @@ def until_upgraded(site: Site) -> None:
 
 
 def follow_steps_after_the_chart(site: Site) -> None:
-    site.spec("ConduitNode/plant")["allowAnonymous"] = True
-    site.spec("Peerfeed/partner")["tls"] = {"mode": "none"}
-    site.apply_manifests()
-    site.run(fill_in(step_code("paused-"), NAME="plant"))
     del site.spec("Outfeed/news")["image"]
     site.apply_manifests()
     until_upgraded(site)
-
-    assert site.stored_specs() != site.specs_of_a_new_installation()
-    # The script names the namespaces itself.
-    site.run(f"unset -f kubectl\n{step_code('clear_default()')}")
-    site.apply_manifests()
-    assert site.stored_specs() == site.specs_of_a_new_installation()
-    site.until_ready(READY_SECONDS)
+    assert site.stored_specs() == site.specs_of_a_new_installation(), "the last release has stored a former default"
 
 
 def restart_archive(site: Site, run: str) -> None:
@@ -204,7 +190,7 @@ def check_readings(site: Site) -> None:
 
 
 @pytest.mark.timeout(3 * TEST_TIMEOUT_SECONDS)
-def test_upgrade_by_the_changelog_loses_nothing_and_clears_every_stored_default(site: Site):
+def test_upgrade_by_the_changelog_loses_nothing_and_leaves_no_former_default(site: Site):
     start_release(site)
     with client_in(site, "till", f"main-store.{NAMESPACE}.svc:{PORT}") as till:
         check_programs(site, till)

@@ -191,15 +191,6 @@ def test_resource_of_the_last_release_outlasts_upgrade_rollback_and_uninstall(ap
     apiserver.admin.kubectl("delete", "spill/kept", "-n", namespace)
 
 
-def test_removed_value_stops_an_upgrade_until_it_is_cleared(release, tmp_path):
-    old, new = charts_with_one_crd("spills.forebay.dev", LAST_RELEASE, tmp_path)
-    release("install", old, "--set=crds.enabled=false,allowTransientLoss=true")
-    with pytest.raises(HelmError, match="allowTransientLoss"):
-        release("upgrade", new, "--reset-then-reuse-values")
-    release("upgrade", new, "--reset-then-reuse-values", "--set=allowTransientLoss=null")
-    release("upgrade", new, "--reset-then-reuse-values")
-
-
 @pytest.mark.long("installs all CRDs three times")
 async def test_release_owns_and_upgrades_its_crds_and_leaves_only_them_with_their_resources(
     apiserver, namespace, release, tmp_path

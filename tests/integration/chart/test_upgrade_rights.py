@@ -75,18 +75,15 @@ def test_default_installation_of_the_last_release_keeps_both_parts(release, tmp_
     assert release.parts() == BOTH
 
 
-def test_account_without_the_rights_keeps_upgrading_once_it_has_turned_both_parts_off(release, as_installer, tmp_path):
-    old = chart_of(LAST_RELEASE, tmp_path)
-    release.install(old, as_installer, NEITHER)
-    # The release now has neither the parts nor values for them.
-    release.helm("upgrade", "it", old, VALUES, "--disable-openapi-validation", as_installer, "--reset-values")
+def test_account_without_the_rights_upgrades_while_both_parts_are_turned_off(release, as_installer, tmp_path):
+    release.install(chart_of(LAST_RELEASE, tmp_path), as_installer, NEITHER)
+    release.upgrade(as_installer, REUSE)
     assert release.parts() == set()
 
     for options in ([], ["--set=applyWarnings=false"], ["--set=watchSecrets=false"]):
         with pytest.raises(HelmError, match="forbidden"):
-            release.upgrade(as_installer, REUSE, *options)
+            release.upgrade(as_installer, "--reset-values", *options)
     release.upgrade(as_installer, REUSE, NEITHER)
-    release.upgrade(as_installer, REUSE)
     assert release.parts() == set()
 
 
