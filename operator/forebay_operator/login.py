@@ -6,7 +6,7 @@ from typing import Any
 
 import kopf
 
-from forebay.runtime.leases.kube_api import allow_legacy_ca
+from forebay.common.security.verification import accept_private_cas
 from forebay_operator.kube.connection import configuration
 
 TOKEN_REFRESH = timedelta(minutes=10)
@@ -21,7 +21,7 @@ class ClusterConnection(kopf.ConnectionInfo):
 
     def as_ssl_context(self) -> ssl.SSLContext:
         """Return the TLS context for kopf's session."""
-        return allow_legacy_ca(super().as_ssl_context())
+        return accept_private_cas(super().as_ssl_context())
 
 
 async def login(**_: Any) -> kopf.ConnectionInfo:

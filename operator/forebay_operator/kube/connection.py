@@ -28,7 +28,7 @@ async def configuration() -> Configuration:
     except config.ConfigException as error:
         raise SettingsFileError(f"{error}; run in a pod, or set KUBECONFIG to a kubeconfig file") from error
     loaded.connection_pool_maxsize = MAX_CONNECTIONS
-    # The client's own switch for what `forebay.runtime.leases.kube_api.allow_legacy_ca` does.
+    # The client's own switch for the rule of `forebay.common.security.verification`.
     loaded.disable_strict_ssl_verification = True
     # With `trust_env`, aiohttp looks for a proxy and for .netrc in a thread, for every request.
     loaded.client_session_kwargs = {"trust_env": bool(getproxies()) and not is_direct(loaded.host)}

@@ -48,19 +48,6 @@ async def kopf_session(access: Access) -> object:
 each_client = pytest.mark.parametrize("client", [service_client, operator_client, kopf_session])
 
 
-@pytest.fixture(autouse=True)
-def strict_by_default(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Give every Python version the default of 3.13."""
-    create = ssl.create_default_context
-
-    def strict(*arguments, **options) -> ssl.SSLContext:
-        context = create(*arguments, **options)
-        context.verify_flags |= ssl.VERIFY_X509_STRICT
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", strict)
-
-
 @pytest.fixture
 async def serve(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Serve]:
     """Start a server with a certificate of a legacy CA for `address`; clients trust that CA, or else `trusted`."""

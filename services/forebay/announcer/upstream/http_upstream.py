@@ -21,6 +21,7 @@ from forebay.announcer.upstream.http_reply import MAX_BODY_BYTES, HttpReply, dec
 from forebay.announcer.upstream.http_request import HttpUrl, announce_query, get_request, parse_url
 from forebay.announcer.upstream.response_parser import parse_response, printable
 from forebay.common.clock import Clock
+from forebay.common.security.verification import client_context
 
 MAX_REDIRECTS = 5
 MAX_RETRY_AFTER_LENGTH = 64
@@ -43,7 +44,7 @@ class HttpUpstream:
     def __init__(self, clock: Clock, tls: ssl.SSLContext | None = None) -> None:
         self._clock = clock
         self._tracker_ids = TrackerIds()
-        self._pool = HttpPool(tls or ssl.create_default_context())
+        self._pool = HttpPool(tls or client_context())
 
     async def close(self) -> None:
         """Close all connections."""

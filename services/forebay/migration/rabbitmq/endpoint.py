@@ -13,6 +13,7 @@ from urllib.parse import SplitResult, unquote, urlsplit
 
 from forebay.common.command_errors import InputError
 from forebay.common.password_variable import PASSWORD
+from forebay.common.security.verification import client_context
 
 AMQP_PORTS = {"amqp": 5672, "amqps": 5671}
 
@@ -118,7 +119,7 @@ class Endpoint:
         """Return a context that verifies the broker, and has the client certificate. Raises `InputError`."""
         option = self.broker.option
         try:
-            context = ssl.create_default_context(cafile=self.ca_file)
+            context = client_context(cafile=self.ca_file)
         except ssl.SSLError:
             raise InputError(f"{option('ca-file')} {self.ca_file} has no certificate", "Specify a PEM file.") from None
         if self.cert_file:

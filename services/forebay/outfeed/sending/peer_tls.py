@@ -4,6 +4,8 @@ import ssl
 from dataclasses import dataclass
 from functools import lru_cache
 
+from forebay.common.security.verification import client_context
+
 
 @dataclass(frozen=True, slots=True)
 class TlsSettings:
@@ -23,7 +25,7 @@ class TlsSettings:
 def ssl_context(settings: TlsSettings) -> ssl.SSLContext:
     """Return a cached SSL context. Raises `ValueError` if the CA bundle is invalid."""
     try:
-        context = ssl.create_default_context(cadata=settings.ca_bundle or None)
+        context = client_context(cadata=settings.ca_bundle or None)
     except (ssl.SSLError, ValueError) as error:
         raise ValueError("is not a PEM certificate") from error
     if not settings.verify:

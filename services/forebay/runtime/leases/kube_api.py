@@ -5,7 +5,6 @@ Services only read and write Leases, so aiohttp suffices and they need no Kubern
 
 import asyncio
 import os
-import ssl
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -14,6 +13,7 @@ import aiohttp
 
 from forebay.common.closing import Closing
 from forebay.common.errors import LeaseError, SettingsError
+from forebay.common.security.verification import client_context
 
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 
@@ -23,17 +23,6 @@ class ApiResponse(NamedTuple):
 
     status: int
     body: dict[str, Any]
-
-
-def allow_legacy_ca(context: ssl.SSLContext) -> ssl.SSLContext:
-    """Make `context` accept the cluster CAs that kubectl accepts, and return it.
-
-    Python enforces RFC 5280 strictly, which rejects the certificates of older clusters because they lack key
-    identifiers. The chain, the validity period and the host name are still verified.
-    See https://github.com/python/cpython/issues/107361.
-    """
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return context
 
 
 class KubeApi(Closing):
@@ -46,7 +35,7 @@ class KubeApi(Closing):
         """
         self._account = account
         is_https = url.startswith("https:")
-        context = allow_legacy_ca(ssl.create_default_context(cafile=account / "ca.crt")) if is_https else True
+        context = client_context(cafile=account / "ca.crt") if is_https else True
         self._session = aiohttp.ClientSession(
             url, connector=aiohttp.TCPConnector(ssl=context), timeout=aiohttp.ClientTimeout(total=timeout)
         )

@@ -18,6 +18,7 @@ from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import RedisError, ResponseError
 
 from forebay.common.private_file import PrivateFile
+from forebay.common.security.verification import EXCLUDED_CHECKS
 from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.replies import Reply
@@ -190,7 +191,12 @@ def tls_arguments(address: Address, files: TlsFiles) -> dict[str, Any]:
     elif options.ssl_certfile:
         certificate, key = options.ssl_certfile, options.ssl_keyfile or None
     ca_file = _as_file(options.ssl_ca_data) if options.ssl_ca_data else options.ssl_ca_certs or files.ca_file
-    return {"ssl_ca_certs": ca_file, "ssl_certfile": certificate, "ssl_keyfile": key}
+    return {
+        "ssl_ca_certs": ca_file,
+        "ssl_certfile": certificate,
+        "ssl_keyfile": key,
+        "ssl_exclude_verify_flags": [EXCLUDED_CHECKS],
+    }
 
 
 def sentinel_arguments(address: Address, endpoint: Endpoint, files: TlsFiles, timeout: float) -> list[dict[str, Any]]:
