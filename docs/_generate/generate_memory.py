@@ -8,12 +8,15 @@ from pathlib import Path
 from generated_page import main, with_table
 
 from forebay.api.v1alpha1 import StoreSpec
+from forebay.runtime.memory import set_program_bytes
 from forebay.store.budgets.fractions import MARGIN_SHARE
 from forebay.store.budgets.memory_shares import QUEUE_BYTES, STREAM_BYTES, MemoryShares
 from forebay.store.listeners.connections import PLAIN_BYTES, TLS_BYTES
 
 PAGE = Path(__file__).parents[1] / "reference/store.md"
 LIMITS = ("256MiB", "1GiB", "4GiB")
+PROGRAM_BYTES = 90 << 20
+"""The size of the program that the page states."""
 ITEMS = {
     "queues": QUEUE_BYTES,
     "gRPC streams": STREAM_BYTES,
@@ -50,7 +53,9 @@ def capacity(shares: MemoryShares, cost: int) -> str:
 
 def page() -> str:
     """Return the page with the current table."""
+    set_program_bytes(PROGRAM_BYTES)
     stores = [MemoryShares.of(StoreSpec.model_validate({"memory": {"limit": limit}})) for limit in LIMITS]
+    set_program_bytes(0)
     rows = [["**The budget**", *(mebibytes(each.budget) for each in stores), "Refused"]]
     for items, cost in ITEMS.items():
         rows.append([f"Used only for {items}", *(capacity(each, cost) for each in stores), "Refused"])

@@ -39,6 +39,7 @@ from forebay.runtime.grpc.server import GrpcSettings, bind, make_server
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketService
 from forebay.runtime.grpc.stream_monitor import StreamMonitor
 from forebay.runtime.grpc.wrong_service import WrongService
+from forebay.runtime.memory import resident_bytes, set_program_bytes
 from forebay.runtime.monitoring.host_metrics import host_metrics
 from forebay.runtime.monitoring.metrics import LoopCollector, make_registry
 from forebay.runtime.monitoring.server import MonitoringServer
@@ -172,6 +173,7 @@ class Host:
             self.tasks.spawn("refused connections", partial(self._monitor.close_refused, self.grpc_port))
             self.tasks.spawn("problem log", partial(log_problems, self.state))
             if self.owns_process:
+                set_program_bytes(resident_bytes())
                 self.tasks.spawn("memory monitor", partial(self._monitor.watch_memory, self.grpc_port))
                 limit = self.settings.grpc.memory_limit
                 self.tasks.spawn("request monitor", partial(self._monitor.watch_requests, limit))
@@ -220,6 +222,8 @@ class Host:
                 log.exception("drain failed")
                 raise
             finally:
+                if self.owns_process:
+                    set_program_bytes(0)
                 await self._close()
 
     async def _drain_in_time(self, drain: DrainSettings) -> None:

@@ -13,13 +13,23 @@ from enum import IntEnum
 from functools import cache
 
 BASE_BYTES = 64 << 20
-"""Memory set aside for the interpreter and the libraries."""
+"""The least memory that is set aside for the program, which is the interpreter and the libraries.
+
+The documented capacities are calculated with it. A process measures its actual size; see `set_program_bytes`.
+"""
+MAX_PROGRAM_SHARE = 0.75
+"""The largest fraction of a limit that is set aside for the program, so that the workload always gets some memory."""
+STRETCH = 1.04
+"""The factor by which the usable memory may exceed what a program that is larger than `BASE_BYTES` leaves.
+
+The difference comes out of the margin above `CRITICAL`. Large limits thus keep their documented capacities.
+"""
 HIGH, CRITICAL = 0.7, 0.85
-"""Fractions of the usable memory (the limit minus `BASE_BYTES`) at which high and critical pressure begin."""
+"""Fractions of the usable memory (see `headroom`) at which high and critical pressure begin."""
 NEAR = 0.05
 """Margin below the threshold of high memory pressure in which `is_near_pressure` is already true.
 
-It is a fraction of the usable memory, which is the limit minus `BASE_BYTES`.
+It is a fraction of the usable memory.
 """
 FRUGAL, FRUGAL_TRIM_BYTES = 0.6, 128 << 10
 """Settings that make the allocator return freed memory to the system sooner when memory use is high.
@@ -42,6 +52,7 @@ UNLIMITED_SPARE_BYTES = 256 << 20
 
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD = -1, -3
 _libc = ctypes.CDLL(None)
+_program_bytes = 0
 
 
 class Pressure(IntEnum):
@@ -57,9 +68,25 @@ class Pressure(IntEnum):
     """
 
 
-def headroom(limit: int) -> int:
-    """Return the usable bytes of a memory limit, which excludes `BASE_BYTES` for the interpreter and libraries."""
+def set_program_bytes(size: int) -> None:
+    """Record the resident memory of this process before its only service has loaded any data, or 0 for unknown."""
+    global _program_bytes
+    _program_bytes = size
+
+
+def base_bytes(limit: int) -> int:
+    """Return the bytes of a memory limit that are set aside for the program."""
+    return max(BASE_BYTES, min(_program_bytes, int(limit * MAX_PROGRAM_SHARE)))
+
+
+def nominal_headroom(limit: int) -> int:
+    """Return the most that `headroom` can be, for the limits that must be the same on every machine."""
     return limit - BASE_BYTES
+
+
+def headroom(limit: int) -> int:
+    """Return the usable bytes of a memory limit: those that the program leaves for its workload."""
+    return min(nominal_headroom(limit), int((limit - base_bytes(limit)) * STRETCH))
 
 
 def resident_bytes() -> int:
@@ -113,7 +140,7 @@ class ProcessMemory:
         It is not measured while no memory limit is set.
         """
         self.high = HIGH
-        """Fraction of the usable memory (the limit minus `BASE_BYTES`) at which high memory pressure begins."""
+        """Fraction of the usable memory (see `headroom`) at which high memory pressure begins."""
         self._trim_at = self._collect_at = self._expected_until = 0.0
         self._expected = 0
         self._is_frugal = False
@@ -149,7 +176,7 @@ class ProcessMemory:
 
         `NEAR` defines how close.
         """
-        return bool(self.limit) and self.resident >= BASE_BYTES + headroom(self.limit) * (self.high - NEAR)
+        return bool(self.limit) and self.resident >= self._threshold(self.high - NEAR)
 
     def pressure(self) -> Pressure:
         """Measure how close the process is to its memory limit.
@@ -186,19 +213,23 @@ class ProcessMemory:
             return UNLIMITED_SPARE_BYTES
         if self._level():
             return 0
-        return int(BASE_BYTES + headroom(self.limit) * self.high - self.resident) // COPIES
+        return int(self._threshold(self.high) - self.resident) // COPIES
 
     def make_room(self, size: int) -> None:
         """Prepare for handling `size` bytes of data, by returning freed memory to the operating system if needed.
 
         That is done if `COPIES` copies of the data would bring the process close to its memory limit.
         """
-        if self.limit and resident_bytes() + COPIES * size > BASE_BYTES + headroom(self.limit) * CRITICAL:
+        if self.limit and resident_bytes() + COPIES * size > self._threshold(CRITICAL):
             _release_free_memory()
+
+    def _threshold(self, fraction: float) -> float:
+        """Return the resident bytes at which the workload takes a fraction of the usable memory."""
+        return base_bytes(self.limit) + headroom(self.limit) * fraction
 
     def _measure(self) -> Pressure:
         self.resident = resident_bytes()
-        is_frugal = self.resident >= BASE_BYTES + headroom(self.limit) * FRUGAL
+        is_frugal = self.resident >= self._threshold(FRUGAL)
         if is_frugal != self._is_frugal:
             self._is_frugal = is_frugal
             self._tune_allocator()
@@ -207,7 +238,7 @@ class ProcessMemory:
     def _level(self) -> Pressure:
         if time.monotonic() > self._expected_until:
             self._expected = 0
-        used, space = self.resident - BASE_BYTES, headroom(self.limit)
+        used, space = self.resident - base_bytes(self.limit), headroom(self.limit)
         # However large the data, an otherwise idle process must be able to take it.
         reserved = min(COPIES * self._expected, space * HIGH / 2)
         return Pressure((used + reserved >= space * self.high) + (used >= space * CRITICAL))

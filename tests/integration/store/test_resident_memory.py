@@ -40,9 +40,25 @@ async def publish(publisher, queue, count, body):
 
 
 async def test_full_budget_leaves_room_for_traffic_and_forgets_no_id():
-    # A fork would count the memory of the test suite. Of all items, streams come closest to their estimate.
+    # A fork would count the memory of the test suite.
+    async with run_store(QUEUES, command=True, memory={"limit": "256MiB"}) as server:
+        assert await fill_and_publish(server) > 3000
+
+
+@pytest.mark.long("fills the budget a second time")
+async def test_full_budget_raises_no_alarm_on_a_larger_python(tmp_path):
+    (tmp_path / "sitecustomize.py").write_text("BALLAST = b'x' * (32 << 20)")
+    async with run_store(QUEUES, command=True, memory={"limit": "256MiB"}) as server:
+        await server.kill()
+        server.environment["PYTHONPATH"] = str(tmp_path)
+        await server.start()
+        assert 2000 < await fill_and_publish(server) < 3000
+
+
+async def fill_and_publish(server):
+    """Fill a Store's budget with streams, check that it takes traffic, and return their number."""
+    # Of all items, streams come closest to their estimate.
     async with (
-        run_store(QUEUES, command=True, memory={"limit": "256MiB"}) as server,
         server.client() as store,
         store.publisher() as publisher,
         server.open_channel() as channel,
@@ -56,9 +72,9 @@ async def test_full_budget_leaves_room_for_traffic_and_forgets_no_id():
         await publish(publisher, "payments", IDS, b"payment")
         await publish(publisher, "events", 20_000, bytes(1000))
 
-        assert len(calls) > 3000
         assert (await store.queue("payments")).status.remembered_ids == IDS
         assert "MemoryAlarm" not in {each.reason for each in await server.degradations()}
+        return len(calls)
 
 
 def peak_bytes(pid):

@@ -34,6 +34,15 @@ def test_memory_pressure_depends_on_usage_and_expected_allocations(monkeypatch, 
     assert pressure_at(monkeypatch, used, expected) is level
 
 
+@pytest.mark.parametrize(("program", "resident", "level"), [(120, 218, 0), (120, 220, 1), (120, 241, 2), (300, 300, 2)])
+def test_pressure_depends_on_what_the_program_leaves_of_the_limit(monkeypatch, program, resident, level):
+    monkeypatch.setattr(memory, "_program_bytes", program * MIB)
+    monkeypatch.setattr(memory, "resident_bytes", lambda: resident * MIB)
+    process = ProcessMemory()
+    process.limit = 256 * MIB
+    assert process.pressure() == level
+
+
 def test_allocator_keeps_little_free_memory_only_while_the_process_is_large(monkeypatch):
     options = {}
     monkeypatch.setattr(memory, "_libc", SimpleNamespace(mallopt=options.__setitem__))

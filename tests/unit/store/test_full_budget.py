@@ -165,6 +165,30 @@ async def test_pressure_begins_later_when_the_budget_is_full(store, monkeypatch)
         assert process.pressure() is Pressure.NORMAL
 
 
+@pytest.mark.parametrize("program_mib", [50, 90, 150])
+async def test_full_budget_causes_no_pressure_with_a_program_of_any_size(store, monkeypatch, program_mib):
+    store.spec = {"memory": {"limit": "256MiB"}}
+    monkeypatch.setattr(memory, "_program_bytes", program_mib * MIB)
+    async with store.running():
+        hub = store.service._serving.hub
+        control, shares = hub.memory, hub.memory.shares
+        monkeypatch.setattr(memory, "resident_bytes", lambda: program_mib * MIB + shares.budget + shares.publishers)
+        control.process = ProcessMemory()
+        control.process.limit = 256 * MIB
+        leave_sessions(store, 1)
+        control.check_process()
+        assert control.process.pressure() is Pressure.NORMAL
+        assert hub.max_message_bytes == 16 * MIB
+
+
+@pytest.mark.parametrize("limit", ["1GiB", "4GiB"])
+def test_large_stores_keep_their_capacities_with_a_program_of_100_mib(monkeypatch, limit):
+    spec = StoreSpec.model_validate({"memory": {"limit": limit}})
+    documented = MemoryShares.of(spec)
+    monkeypatch.setattr(memory, "_program_bytes", 100 * MIB)
+    assert MemoryShares.of(spec) == documented
+
+
 async def test_traffic_gives_way_to_a_full_budget_and_returns(store):
     async with store.running():
         hub = store.service._serving.hub

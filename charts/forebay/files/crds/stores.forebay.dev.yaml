@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a3075ca97003381db954b6b79c95fb224443a98443522109d1009c5f14b0a70e
+    forebay.dev/checksum: sha256:30609666ab75a4fb7f9c6d181e49b41922bc8c7a1b4ea265b16d94c19ba828e3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2398,7 +2398,8 @@ spec:
                 properties:
                   limit:
                     description: Memory available to each pod's process. In Kubernetes it is also the container's memory limit.
-                      The program itself needs 64 MiB. The Store accepts no message larger than (`limit` - 64 MiB) / 12.
+                      The program itself needs about 90 MiB. The Store accepts no message larger than (`limit` - 64 MiB) /
+                      12.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2412,7 +2413,8 @@ spec:
                     default: 1GiB
                   highWatermark:
                     description: Fraction of `limit` that messages may use. Above it, an alarm is raised and publishers are
-                      blocked. Queues begin to move messages to disk earlier, at `highWatermark` / 2 * (`limit` - 64 MiB).
+                      blocked. Queues begin to move messages to disk earlier, at about `highWatermark` / 2 * (`limit` - 64
+                      MiB).
                     type: number
                     x-kubernetes-validations:
                     - rule: self >= 0.1 && self <= 0.9

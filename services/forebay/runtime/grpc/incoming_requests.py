@@ -12,7 +12,7 @@ from typing import Protocol
 
 from forebay.common.errors import ServiceError, UnavailableError
 from forebay.runtime.grpc.connections import peer_address, received_bytes
-from forebay.runtime.memory import BASE_BYTES, CRITICAL, headroom, resident_bytes
+from forebay.runtime.memory import CRITICAL, base_bytes, headroom, resident_bytes
 
 CHECK_SECONDS = 0.02
 """Seconds between two measurements of the process's memory, while requests arrive or memory rises."""
@@ -103,7 +103,7 @@ class IncomingRequests:
         elapsed, self._checked_at = now - self._checked_at, now
         if not self.limit:
             return
-        space, used = headroom(self.limit), self._resident() - BASE_BYTES
+        space, used = headroom(self.limit), self._resident() - base_bytes(self.limit)
         step = space * STEP
         self._mark = min(self._mark, max(used, self._mark - step * elapsed))
         if used >= max(space * WATCHED, self._mark + step):

@@ -16,7 +16,7 @@ from forebay.common.security.tls import server_credentials
 from forebay.runtime.grpc.accepts import create_server
 from forebay.runtime.grpc.connections import connection_limit
 from forebay.runtime.grpc.interceptor import DeadlineSettings
-from forebay.runtime.memory import headroom
+from forebay.runtime.memory import nominal_headroom
 from forebay.runtime.network.dual_stack import IPV6_LOOPBACK, localhost_socket
 
 MIN_PENDING_CALLS, MAX_PENDING_CALLS = 1000, 20_000
@@ -106,7 +106,7 @@ class GrpcSettings:
         """
         calls = max(self.concurrent_calls, MAX_PENDING_CALLS)
         if self.memory_limit:
-            calls = min(calls, int(headroom(self.memory_limit) * PENDING_SHARE / PENDING_CALL_BYTES))
+            calls = min(calls, int(nominal_headroom(self.memory_limit) * PENDING_SHARE / PENDING_CALL_BYTES))
         return max(calls, MIN_PENDING_CALLS)
 
     def options(self) -> list[tuple[str, int]]:

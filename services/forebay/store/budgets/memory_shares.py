@@ -15,7 +15,7 @@ the budget, so other state is refused instead.
 from dataclasses import dataclass, replace
 
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.runtime.memory import HIGH, headroom
+from forebay.runtime.memory import HIGH, headroom, nominal_headroom
 from forebay.store.budgets.fractions import BUDGET_SHARE, FLOOR_SHARE, MARGIN_SHARE
 
 MESSAGE_COPIES = 12
@@ -90,7 +90,7 @@ class MemoryShares:
             unsaved=spec.memory.limit // UNSAVED_MEMORY_DIVISOR,
             intake=space // 16,
             deliveries=space // 32,
-            largest_message=space // MESSAGE_COPIES,
+            largest_message=nominal_headroom(spec.memory.limit) // MESSAGE_COPIES,
             check_after=min(space // 64, MAX_CHECK_BYTES),
             budget=budget,
             mqtt_weight=budget / mqtt,
