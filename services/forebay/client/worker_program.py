@@ -9,6 +9,7 @@ from concurrent.futures import wait
 from contextlib import contextmanager, suppress
 
 from forebay.client.errors import ClientError
+from forebay.client.main_import import skips_worker
 from forebay.client.running_loop import running_loop
 from forebay.client.secret import Endpoint, choose_host
 from forebay.client.settings import ConsumeSettings
@@ -82,6 +83,8 @@ def run_worker(
         SystemExit: Ctrl-C interrupted the shutdown. The jobs return to the queue, and the process ends within two
             seconds.
     """
+    if skips_worker():  # before any thread starts, which a fork server's children would lack
+        return
     _check_context()
     if isinstance(address, Endpoint):
         tls = tls or address.tls

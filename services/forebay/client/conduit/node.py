@@ -20,6 +20,7 @@ from forebay.client.conduit.listener import NodeListener
 from forebay.client.conduit.publisher import Publisher
 from forebay.client.conduit.settings import ConduitNodeSettings
 from forebay.client.conduit.subscription import Callback, Subscription
+from forebay.client.main_import import check_may_receive
 from forebay.common.callbacks import awaited, needs_await
 from forebay.common.cancellation import clean_up
 from forebay.common.ending import is_successful, until
@@ -484,6 +485,7 @@ class Node:
             SettingError: The node already subscribes to the resource in another mode.
             NodeClosedError: The node is not open.
         """
+        check_may_receive("a subscription")
         self._check_open()
         admits = partial(self._admits, tuple(guard)) if guard else None
         subscription = Subscription(self.settings.queue_samples, self._forget, admits, self.settings.queue_bytes)

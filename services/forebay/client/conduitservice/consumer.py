@@ -21,6 +21,7 @@ from forebay.client.conduitservice.attachment_stream import BACKOFF, TIMEOUT
 from forebay.client.conduitservice.pods import Pods, stub_of
 from forebay.client.errors import ClosedError
 from forebay.client.handshake import handshake
+from forebay.client.main_import import check_may_receive
 from forebay.client.retrying import StreamRetry
 from forebay.common.cancellation import clean_up
 from forebay.common.clock import SystemClock
@@ -105,6 +106,7 @@ class Consumer:
 
     async def __aenter__(self) -> Self:
         """Open the stream. Raises `ServiceError` if the subscription does not exist or has a consumer."""
+        check_may_receive("a consumer")
         if not self._open:
             await (self._open_free_copy(self._pods) if self._pods else self._open_stream())
         return self

@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Self
 
 from forebay.client.channels import open_channel
+from forebay.client.main_import import check_may_receive
 from forebay.client.router.stream import RouterStream
 from forebay.client.secret import read_secret
 from forebay.common.arguments import Directory
@@ -56,6 +57,15 @@ class Process(BaseProcess):
             raise TypeError("Process() does not take an address: use Process.connect(address, name)")
         super().__init__(name, settings, clock)
         self._stream = RouterStream(self, [open_channel(router, tls) for router in routers])
+
+    async def __aenter__(self) -> Self:
+        """Attach to a router.
+
+        Raises:
+            ServiceError: No router accepted the process within `ProcessSettings.retry_timeout`.
+        """
+        check_may_receive("a Router process")
+        return await super().__aenter__()
 
     @property
     def attached(self) -> bool:
