@@ -39,6 +39,7 @@ from forebay_spark.connector.schema import (
     SCHEMA,
 )
 from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.runtime.arrow_functions import map_in_arrow
 from forebay_spark.runtime.connect import count_cores
 from forebay_spark.runtime.locations import Location, missing_file_problem
 from forebay_spark.storage import ArrowFiles, Storage, arrow_files, lacks_connector, open_storage
@@ -160,7 +161,7 @@ class Selection(NamedTuple):
         columns = spark.createDataFrame([], schema).limit(0).toArrow().schema  # the same call in every Spark
         tasks = min(len(self.files), count_cores(spark) * TASKS_PER_CORE) or 1
         read = partial(_read_files, arrow_files(self.root), self.files, columns)
-        return spark.range(0, len(self.files), numPartitions=tasks).mapInArrow(read, schema)
+        return map_in_arrow(spark.range(0, len(self.files), numPartitions=tasks), read, schema)
 
 
 def _read_files(

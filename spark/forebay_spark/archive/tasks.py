@@ -36,6 +36,7 @@ from forebay_spark.connector.partitions import RangePartition, read_partition
 from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.connector.schema import DEAD_LETTER
 from forebay_spark.errors import JobError, SparkCancelledError, SparkFailedError
+from forebay_spark.runtime.arrow_functions import map_in_arrow
 from forebay_spark.runtime.connect import Py4JError, has_jvm
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, is_cancellation, root_cause
@@ -90,7 +91,7 @@ def _run_as_frame[T](spark: SparkSession, tasks: Sequence[Callable[[], T]]) -> l
     rows = pa.table({"number": range(len(tasks)), "data": list(map(cloudpickle.dumps, tasks))})
     # With as many ranges as numbers, each row gets its own task. `repartition` would leave half of them empty.
     frame = spark.createDataFrame(rows).repartitionByRange(len(tasks), "number")
-    results = sorted(frame.mapInArrow(run, "number long, data binary").collect())
+    results = sorted(map_in_arrow(frame, run, "number long, data binary").collect())
     return [pickle.loads(data) for _, data in results]  # noqa: S301 - written by our own tasks
 
 

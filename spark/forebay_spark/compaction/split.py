@@ -33,6 +33,7 @@ from forebay_spark.compaction.rewriter import (
 from forebay_spark.compaction.stats import CompactionStats
 from forebay_spark.compaction.survey import Summary, examine_articles, summarize
 from forebay_spark.compaction.tokens import HEADER, OMITTED, SEQ
+from forebay_spark.runtime.arrow_functions import apply_in_arrow
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, is_cancellation, root_cause
 from forebay_spark.sources.spill import FORMAT, SpillSource
 
@@ -132,7 +133,9 @@ def _attempt(spark: SparkSession, task: CompactionTask, plan: Plan) -> Attempt:
             corrupt = entries.filter("not valid").count()
             limited = entries if task.limits.max_bytes is None else _mark_excess(entries, task.limits.max_bytes)
             by_run = _changes(limited).repartition(len(runs), "run").groupBy("run")
-            rows = by_run.applyInArrow(lambda table: _rewrite_run(task, plan, runs, table), "attempt binary").collect()
+            rows = apply_in_arrow(
+                by_run, lambda table: _rewrite_run(task, plan, runs, table), "attempt binary"
+            ).collect()
         finally:
             entries.unpersist()
     except SPARK_FAILURES as error:

@@ -20,8 +20,9 @@ FORMAT = "forebay.store"
 def start_session(builder: SparkSession.Builder | None = None) -> SparkSession:
     """Get or create a Spark session, as `builder.getOrCreate()` does, and `register` the formats.
 
-    If no other Java is installed, this uses the one that comes with `forebay[spark]`. Java is started without a fork,
-    which could crash a process that has already used a Forebay client (gRPC).
+    If no usable Java is installed, this uses the one that comes with `forebay[spark]`. Java is started without a fork,
+    which could crash a process that has already used a Forebay client (gRPC). PySpark's warning about pandas 3 is
+    turned off.
 
     Args:
         builder: The session's settings. Default: `SparkSession.builder`.

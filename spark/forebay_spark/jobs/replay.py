@@ -30,6 +30,7 @@ from forebay_spark.errors import OptionError
 from forebay_spark.replay.ordering import ORDER
 from forebay_spark.replay.receipts import Receipt
 from forebay_spark.replay.tasks import MESSAGE_COLUMNS, OUTCOME_SCHEMA, DroppedBodyError, Outcome, Replay
+from forebay_spark.runtime.arrow_functions import map_in_arrow
 from forebay_spark.runtime.locations import missing_file_problem
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage import ArrowFiles, Storage, arrow_files, lacks_connector, open_storage
@@ -182,7 +183,7 @@ def _filter(spark: SparkSession, selection: Selection, where: str | None, *, has
 def _publish_rows(replay: Replay, messages: DataFrame, tasks: int) -> list[Outcome]:
     order = ["queue", *(name for name in ORDER if name in messages.columns)]
     ordered = messages.select(*order, *MESSAGE_COLUMNS).repartition(tasks, "queue").sortWithinPartitions(*order)
-    return [Outcome(*row) for row in ordered.mapInArrow(replay.publish_rows, OUTCOME_SCHEMA).collect()]
+    return [Outcome(*row) for row in map_in_arrow(ordered, replay.publish_rows, OUTCOME_SCHEMA).collect()]
 
 
 def _problem(spark: SparkSession, outcome: Outcome) -> str:

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from forebay.common.network.proxy import no_proxy_variables
 from forebay.common.object_storage.access import endpoint_from_environment
 from forebay_spark.errors import OptionError, SparkFailedError
+from forebay_spark.runtime.arrow_functions import hide_pandas_warning
 from forebay_spark.runtime.connect import is_client_only
 from forebay_spark.runtime.java import java_home
 from forebay_spark.runtime.s3_libraries import extra_jars, spark_jars
@@ -96,6 +97,7 @@ def spark_session(
         raise OptionError(f"--master {master} comes too late: pass it to spark-submit, before the name of the program")
     if is_client_only() or (master or "").startswith("sc://") or _is_remote(conf or {}):
         raise OptionError(f"the job {job} cannot run through Spark Connect: {JOB_ALTERNATIVES}")
+    hide_pandas_warning()
     try:
         session = _start_session(job, master or f"local[{cores or '*'}]", conf or {}, s3=s3)
         try:
@@ -138,6 +140,7 @@ def start_own_session(builder: SparkSession.Builder) -> SparkSession:
 
     Forebay adds no setting that could change the program's results. Raises `JavaMissingError` or `OptionError`.
     """
+    hide_pandas_warning()
     options = builder._options
     if is_client_only():
         # Spark Connect's own builder can get its server from a channel builder, which is not among the options.

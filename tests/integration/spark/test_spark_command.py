@@ -43,7 +43,7 @@ def test_spark_failure_is_reported_in_one_line_without_a_traceback(spark, tmp_pa
 def test_jvm_startup_failure_is_reported_in_one_line(tmp_path) -> None:
     java = tmp_path / "bin" / "java"
     java.parent.mkdir()
-    java.write_text("#!/bin/sh\nexit 1\n")
+    java.write_text("""#!/bin/sh\n[ "$1" = -fullversion ] && echo 'openjdk full version "25"' >&2\n""")
     java.chmod(0o755)
     result = run_python("-m", "forebay_spark", *report_job(tmp_path), JAVA_HOME=str(tmp_path))
     assert result.returncode == 1

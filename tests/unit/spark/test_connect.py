@@ -1,5 +1,6 @@
 """Decisions for a session of Spark Connect, which is a fake here. tests/package has a real server."""
 
+import warnings
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -64,6 +65,23 @@ def test_session_of_a_notebook_needs_no_java(monkeypatch, is_client_only):
     monkeypatch.setenv(session.CONNECTED_VARIABLE, "1")
     builder = Mock(_options={})
     assert session.start_own_session(builder) is builder.getOrCreate()
+
+
+@pytest.mark.parametrize("is_job", [False, True])
+def test_starting_a_session_hides_only_the_warning_about_pandas(monkeypatch, is_job):
+    def start(*_, **__):
+        warnings.warn("PySpark does not yet fully support pandas >= 3.0.0.", FutureWarning, stacklevel=1)
+        return Mock()
+
+    monkeypatch.setenv(session.CONNECTED_VARIABLE, "1")
+    monkeypatch.setattr(session, "_start_session", start)
+    if is_job:
+        with session.spark_session("archive"):
+            pass
+    else:
+        session.start_own_session(Mock(_options={}, getOrCreate=start))
+    with pytest.raises(FutureWarning):
+        warnings.warn("another", FutureWarning, stacklevel=1)
 
 
 def test_error_without_a_server_says_how_to_connect_to_one(monkeypatch):

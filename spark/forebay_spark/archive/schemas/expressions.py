@@ -24,6 +24,7 @@ from forebay_spark.archive.tasks import RowTask, task_errors
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR
 from forebay_spark.bodies.values import INTEGER_BITS
 from forebay_spark.errors import OptionError
+from forebay_spark.runtime.arrow_functions import map_in_arrow
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 
 SETTINGS = {
@@ -70,12 +71,12 @@ class RowEvaluator:
         with task_errors(self._spark):
             rows = self._enforce(self._compute(self._source(tasks)))
             write = partial(_write, tasks, self._schema.append(pa.field(REJECTED, pa.bool_())))
-            results = rows.mapInArrow(write, "result binary").collect()
+            results = map_in_arrow(rows, write, "result binary").collect()
         return [pickle.loads(row.result) for row in results]  # noqa: S301 - from this job's own tasks
 
     def _source(self, tasks: Sequence[RowTask[Any]]) -> DataFrame:
         read = partial(_read, tasks, self._schema)
-        return self._spark.range(len(tasks), numPartitions=len(tasks) or 1).mapInArrow(read, self._spark_schema)
+        return map_in_arrow(self._spark.range(len(tasks), numPartitions=len(tasks) or 1), read, self._spark_schema)
 
     def _compile(self) -> None:
         rows = self._source([])
