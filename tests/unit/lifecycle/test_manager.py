@@ -11,6 +11,7 @@ from forebay.lifecycle import catalog_file
 from forebay.lifecycle.loss_recorder import LossRecorder
 from forebay.msgstore import RealDisk
 from forebay.msgstore.damage_log import DamageLog
+from support.common.eventually import eventually
 from support.common.lifecycle_harness import RETENTION, LifecycleHarness
 
 
@@ -34,6 +35,23 @@ async def test_retention_counts_uptime_since_detaching(rig):
     assert rig.manager.report.retention_left(rig.manager.report.detached["1"]) == pytest.approx(100)
     await rig.until(["DetachedDataExpired"])
     assert rig.counts == {}
+
+
+async def test_only_data_whose_retention_has_ended_is_deleted(rig):
+    rig.counts["2"] = 7
+    await rig.apply(b="2")
+    rig.clock.advance(RETENTION / 2)
+    await rig.apply()
+    rig.clock.advance(RETENTION / 2)
+    await eventually(lambda: rig.clock.advance(30) or "1" not in rig.counts)
+    assert rig.counts == {"2": 7}
+
+
+async def test_empty_data_that_a_reader_has_claimed_is_kept(rig):
+    rig.counts["1"] = 0
+    rig.backend.claimed.return_value = True
+    await rig.apply()
+    assert rig.counts == {"1": 0}
 
 
 async def test_resource_replaced_while_the_pod_was_down_adopts_the_old_data(rig):

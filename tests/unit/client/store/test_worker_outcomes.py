@@ -79,6 +79,26 @@ async def test_interrupted_job_is_left_unsettled_however_its_handler_reacts(end,
     assert (job.done(), consumer.settled) == (True, [])
 
 
+@pytest.mark.parametrize("kind", ["plain", "async"])
+async def test_job_whose_handler_returns_after_it_has_seen_it_lost_is_requeued(kind):
+    consumer, loop = OneMessage(), asyncio.get_running_loop()
+
+    def handle(job):
+        loop.call_soon_threadsafe(worker.stop)
+        consumer._buffer.lost = True
+        seen.append(job.lost)
+        consumer._buffer.lost = False  # as when the worker gets the message back
+
+    async def handle_later(job):
+        handle(job)
+
+    seen = []
+    worker = Worker(consumer, handle if kind == "plain" else handle_later, 1, None)
+    await worker.run()
+    assert seen == [True]
+    assert consumer.settled == [REQUEUE]
+
+
 async def test_job_that_finishes_as_the_worker_is_cancelled_is_acknowledged():
     async def handle(_job):
         running.cancel()

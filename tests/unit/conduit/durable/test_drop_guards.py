@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from forebay.common.errors import InvalidArgumentError
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError
 from forebay.conduit.durable import subscription as subscription_module
 from forebay.conduit.durable.block_cache import BlockCache
 from forebay.conduit.durable.formats import Overflow, SubscriptionId, SubscriptionState
@@ -14,6 +14,8 @@ from forebay.conduit.durable.manager import DurableManager
 from forebay.conduit.durable.recovery import Recovered
 from forebay.conduit.durable.retained_writer import RetainedWriter
 from forebay.conduit.durable.subscription import DurableSubscription
+from forebay.conduit.subscription_handler import SubscriptionHandler
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.declarations.sample_history import RetainedSamples
 from forebay.protocols.conduit.declarations.settings import DeclarationSettings
 from forebay.protocols.conduit.subscribers import Delivery
@@ -152,6 +154,16 @@ async def test_position_beyond_the_last_sample_cannot_be_acknowledged(node):
         await deliver(subscription)
         with pytest.raises(InvalidArgumentError, match="no sample has yet"):
             await subscription.acknowledge(subscription.log.end + 1)
+        assert await stored(subscription) == SAMPLES
+
+
+async def test_acknowledgement_for_an_earlier_incarnation_deletes_nothing(node):
+    async with node.subscription(SubscriptionState()) as subscription:
+        await deliver(subscription)
+        handler = SubscriptionHandler(Mock(durable={"archive": subscription}))
+        request = pb.AcknowledgeRequest(name="archive", incarnation="0", position=subscription.log.end)
+        with pytest.raises(FailedPreconditionError, match="consume it again"):
+            await handler.acknowledge(request)
         assert await stored(subscription) == SAMPLES
 
 

@@ -1,6 +1,7 @@
 """Only what the Store has confirmed is acknowledged. RabbitMQ's connection and the Store's client are fakes."""
 
 import asyncio
+from unittest.mock import Mock, call
 
 import pytest
 
@@ -9,8 +10,8 @@ from forebay.common.clock import SystemClock
 from forebay.common.errors import NotFoundError, UnavailableError
 from forebay.migration.counts import QueueCounts
 from forebay.migration.destination import QueueWriter
-from forebay.migration.rabbitmq import queue_mover
-from forebay.migration.rabbitmq.connection import Depth
+from forebay.migration.rabbitmq import connection, queue_mover
+from forebay.migration.rabbitmq.connection import Depth, SourceConnection
 from forebay.migration.rabbitmq.deliveries import Delivery
 from forebay.migration.rabbitmq.management import SourceQueue
 from forebay.migration.rabbitmq.queue_mover import QueueMover, Shared
@@ -77,10 +78,10 @@ class FakeStore:
         return confirms
 
 
-def mover(rabbit, store, counts, directory, retry_seconds=0):
+def mover(rabbit, store, counts, directory, retry_seconds=0, **queue):
     files = directory / "duplicates", SavedMessages(directory / "saved", "rabbit")
     shared = Shared(rabbit, asyncio.Semaphore(), asyncio.Event(), SystemClock(), retry_seconds, *files, warn)
-    return QueueMover(SourceQueue(name="orders", vhost="/"), counts, QueueWriter(store, "orders"), shared)
+    return QueueMover(SourceQueue(name="orders", vhost="/", **queue), counts, QueueWriter(store, "orders"), shared)
 
 
 @pytest.mark.parametrize(
@@ -112,3 +113,42 @@ async def test_a_queue_that_the_store_has_lost_costs_only_one_delivery_attempt(t
     await orders.move(1)
     await orders.move(1)
     assert [each.tag for each in rabbit.ready] == [3]
+
+
+def saved_messages(directory):
+    return SavedMessages(directory / "saved", "rabbit")
+
+
+each_answer = pytest.mark.parametrize(
+    ("answer", "kept"),
+    [([STORED], 0), ([FULL], 1), ([TOO_LARGE], 1), (UnavailableError("down"), 1)],
+    ids=["stored", "full", "too large", "down"],
+)
+
+
+@each_answer
+async def test_message_at_its_delivery_limit_is_saved_until_it_is_stored(tmp_path, answer, kept):
+    """RabbitMQ would discard it after a requeue, so its file is the only copy."""
+    rabbit = FakeRabbitMq()
+    del rabbit.ready[1:]
+    limited = {"type": "quorum", "arguments": {"x-delivery-limit": 0}}
+    await mover(rabbit, FakeStore([answer]), QueueCounts("orders"), tmp_path, **limited).move(1)
+    assert saved_messages(tmp_path).count("orders") == kept
+
+
+@each_answer
+async def test_file_of_an_earlier_run_is_kept_until_its_message_is_stored(tmp_path, answer, kept):
+    saved_messages(tmp_path).add("orders", pb.Message(body=b"job").SerializeToString())
+    await mover(FakeRabbitMq(), FakeStore([answer]), QueueCounts("orders"), tmp_path).move(0)
+    assert saved_messages(tmp_path).count("orders") == kept
+
+
+def test_acknowledgement_is_not_cumulative_while_an_earlier_delivery_is_unsettled(monkeypatch):
+    monkeypatch.setattr(connection, "_Client", Mock())
+    monkeypatch.setattr(connection, "DeliveryAssembler", lambda _: Mock(received=0, size_bytes=0, take=lambda: [1] * 3))
+    source = SourceConnection(Mock(), Mock(uses_tls=False), "/")
+    source._channel = channel = Mock()
+    source.take(SourceQueue(name="orders", vhost="/"), 0)
+    source.acknowledge([1, 3])
+    source.acknowledge([2])
+    assert channel.basic_ack.call_args_list == [call(1), call(3), call(2, multiple=True)]
