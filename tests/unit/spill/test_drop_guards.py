@@ -3,6 +3,7 @@
 The integration tests run the same code against Redis, but they are not in the quick tier.
 """
 
+import asyncio
 from types import SimpleNamespace
 from unittest.mock import AsyncMock, Mock
 
@@ -15,6 +16,8 @@ from forebay.outfeed.peer_manager import PeerManager
 from forebay.router.overflow.backlog_worker import BacklogWorker, Fate
 from forebay.router.overflow.overflow_pump import OverflowPump
 from forebay.spill.batch_rows import BatchKey
+from forebay.spill.errors import SpillHeldError
+from forebay.spill.purge import purge
 from forebay.spill.spool.limits import LimitEnforcer
 
 
@@ -38,6 +41,14 @@ async def test_outfeed_purges_no_spool_of_a_peer_that_exists_or_has_just_returne
     await PeerManager._purge_orphaned_spools(Mock(_spill=spill, _storage=Mock(feedlog=feed_log)))
     assert spill.purged() == ["removed"]
     assert not spill.spools["present"].load.called
+
+
+async def test_purge_deletes_no_spool_while_the_service_holds_one():
+    spill = FakeSpill("free", "held")
+    spill.spools["held"].load = asyncio.Event().wait
+    with pytest.raises(SpillHeldError):
+        await anext(purge(spill, 0))
+    assert spill.purged() == []
 
 
 async def test_router_purges_no_spool_of_another_router_or_of_its_present_run():
