@@ -40,9 +40,11 @@ class Collection:
             self._control, theirs = map(stack.enter_context, socket.socketpair())
             # Forks would share the files into which pytest captures the descriptors.
             options = "-p", "support.mutation.forking", "--capture=sys", "--quiet", "--tb=line"
+            # The directory of byte code starts empty, so each process would otherwise compile every library.
+            variables = {switches.VARIABLE: file, "PYTEST_ADDOPTS": "", "PYTHONDONTWRITEBYTECODE": ""}
             process = subprocess.Popen(
                 [sys.executable, "-m", "pytest", *options, *self._arguments],
-                env=os.environ | {switches.VARIABLE: file, "PYTEST_ADDOPTS": ""},
+                env=os.environ | variables,
                 stdin=theirs,
                 stdout=self._output,
                 stderr=self._output,
