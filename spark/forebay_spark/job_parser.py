@@ -35,7 +35,7 @@ def add_options(parser: ArgumentParser, options: Iterable[Option]) -> None:
         if option.alternatives and option.alternatives not in groups:
             groups[option.alternatives] = parser.add_mutually_exclusive_group(required=option.required)
         owner = groups[option.alternatives] if option.alternatives else parser
-        owner.add_argument(option.flag, *option.aliases, dest=option.name, help=option.help, **_settings(option))
+        owner.add_argument(option.flag, dest=option.name, help=option.help, **_settings(option))
 
 
 def _settings(option: Option) -> dict[str, Any]:

@@ -20,7 +20,7 @@ from support.common.network_namespace import isolated_network
 from support.common.prerequisites import missing
 from support.common.processes import Running
 from support.common.releases import LAST_RELEASE
-from support.common.upgrade_steps import shortest_manifests
+from support.common.upgrade_steps import shortest_manifests, step_code
 from support.common.yaml_text import load_yaml_documents
 from support.peers import seaweedfs
 from support.spark.archives import table_rows
@@ -199,6 +199,13 @@ def check_broker(host: Host) -> None:
     assert [message["body"] for message in host.json(command)] == ["from a program"] * 2
 
 
+def check_replay_step(host: Host, orders: list[str]) -> None:
+    replay = "forebay spark replay --store 127.0.0.1:7672 --input lake"
+    assert "--address" in host.run(f"{replay} --address orders.again", fails=True)
+    host.run(f"{replay} {step_code('--routing-key')} orders.again")
+    assert sorted(bodies(host, "inbox")) == sorted(orders)
+
+
 def check_backups(host: Host) -> None:
     """Assert that the backups of the release can be restored, and that only the original can add to them."""
     host.run("forebay backup download $BACKUPS downloaded.tar && forebay restore downloaded.tar --verify-only")
@@ -254,6 +261,7 @@ def test_upgrade_by_the_changelog_loses_nothing_and_keeps_the_programs_working(h
     host.run(ARCHIVE)
     assert sorted(body.decode() for (body,) in table_rows(host.directory / "lake", "body")) == sorted(orders)
 
+    check_replay_step(host, orders)
     check_broker(host)
     assert readings <= stored_readings(host)
     check_backups(host)

@@ -1,5 +1,6 @@
 """Programs and scripts that follow the manual of the last release keep working, and stored resources stay valid."""
 
+import json
 import re
 import subprocess
 from pathlib import Path
@@ -12,8 +13,24 @@ from compat.surface import breaks, cli_surface, crd_surface, documented_python_s
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.yaml_text import load_yaml
 
-WITHDRAWN = ()
-"""The pinned names that the next release removes. Empty this when that release is recorded."""
+WITHDRAWN = {
+    "python.txt": [],
+    "cli.txt": ["forebay/spark/replay --address", "forebay_spark/replay --address"],
+    "protos.binpb": [
+        "DeclarePublisherResponse.reads_more",
+        "FollowBegin.records_losses",
+        "FollowResponse.accepts_moves",
+        "FollowResponse.accepts_pieces",
+        "FollowResponse.applies_keys_and_windows",
+        "GetStatusResponse.accepts_parts",
+        "Hello.confirms_stop",
+        "LinkHello.fragments",
+        "LinkHello.late_obituaries",
+        "Parcel.partial_receipts",
+    ],
+}
+"""The pinned names, options and fields that the next release removes. Empty the lists when that release is recorded."""
+DELETED_FIELD = re.compile(r'Previously present field "\d+" with name "(\w+)" on message "(\w+)" was deleted\.')
 
 
 def pinned(name):
@@ -25,16 +42,18 @@ def pinned(name):
 def test_documented_python_names_of_the_last_release_keep_working():
     released = pinned("python.txt")
     current = list(python_lines(line.split()[0] for line in released))
-    assert breaks(released, current) == [f"{name} is missing" for name in WITHDRAWN]
+    assert breaks(released, current) == [f"{name} is missing" for name in WITHDRAWN["python.txt"]]
 
 
 def test_changelog_names_what_is_withdrawn():
     next_release = (CHECKOUT / "CHANGELOG.md").read_text().split("\n## ")[1]
-    assert [name for name in WITHDRAWN if f"`{name.rpartition('.')[2]}`" not in next_release] == []
+    names = [re.split(r"[ .]", entry)[-1] for entries in WITHDRAWN.values() for entry in entries]
+    assert [name for name in names if f"`{name}`" not in next_release] == []
 
 
 def test_documented_commands_of_the_last_release_keep_working():
-    assert breaks(pinned("cli.txt"), list(cli_surface())) == []
+    withdrawn = [f"{command} lacks {option}=" for command, option in map(str.split, WITHDRAWN["cli.txt"])]
+    assert breaks(pinned("cli.txt"), list(cli_surface())) == withdrawn
 
 
 def test_crds_keep_the_fields_of_every_release():
@@ -90,5 +109,7 @@ def test_recording_keeps_the_first_release_of_each_signature(tmp_path):
 def test_the_protos_have_no_breaking_change():
     released = RELEASED_DATA / "protos.binpb"
     command = [FOREBAY.with_name("buf"), "breaking", CHECKOUT / "protos", "--against", released]
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stdout + result.stderr
+    result = subprocess.run([*command, "--error-format=json"], capture_output=True, text=True, check=False)
+    problems = [json.loads(line)["message"] for line in result.stdout.splitlines()]
+    assert bool(result.returncode) == bool(problems), result.stderr
+    assert sorted(DELETED_FIELD.sub(r"\2.\1", problem) for problem in problems) == WITHDRAWN["protos.binpb"]

@@ -1,19 +1,15 @@
 """Certificate renewal: decides when a certificate must be reissued, and reissues it."""
 
 from collections.abc import Mapping, Sequence
-from datetime import datetime, timedelta
+from datetime import datetime
 from secrets import token_hex
 
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-from forebay.api.access.series import Series
 from forebay.common.security.certificates import AUTHORITIES, CHAIN, KEY, Certificates
 from forebay.runtime.security.peer_certificates import parse_peer_certificate
 from forebay_operator.certificates.authority import Authority, in_renewal_window
-from forebay_operator.certificates.issuing import LEAF_LIFETIME
-
-MIN_AGE_AT_RENEWAL = LEAF_LIFETIME * 2 / 3 - timedelta(hours=1)
 
 
 def certificates_in(data: Mapping[str, bytes]) -> Certificates | None:
@@ -48,19 +44,16 @@ def renewed(
     return current if current.authorities == bundle else current._replace(authorities=bundle)
 
 
-def series_of(chain: bytes) -> Series | None:
-    """Return the series of a client's PEM certificate, or None if it is damaged or not from the operator."""
-    if (issue := parse_peer_certificate(chain).issue) is None:
-        return None
-    if issue.unmarked_at is None:
-        return Series(issue.series)
-    return Series(issue.series, int(issue.unmarked_at - MIN_AGE_AT_RENEWAL.total_seconds()))
+def series_of(chain: bytes) -> str | None:
+    """Return the series ID of a client's PEM certificate, or None if it is damaged or not from the operator."""
+    issue = parse_peer_certificate(chain).issue
+    return issue.series if issue else None
 
 
 def continued_series(current: Certificates | None) -> str:
     """Return the ID of the series that a renewal of `current` continues. Without a certificate, a new one begins."""
     series = series_of(current.chain) if current else None
-    return series.id if series else token_hex(8)
+    return series or token_hex(8)
 
 
 def needs_renewal(chain: bytes, authority: Authority, names: Sequence[str], now: datetime) -> bool:

@@ -79,7 +79,6 @@ def _upload_command(backup: ScheduledBackup, target: Store | Outfeed, run: Run) 
         f"--tls={CLIENT_TLS}",
         # The backup that follows a recovery must not delete its source before anyone has checked the result.
         *(pruning if run.trigger is Trigger.SCHEDULE else ()),
-        f"--writer={target.metadata.uid}",  # A pod of 0.11.0 does not report its UID.
         *(() if backup.spec.is_exclusive else ["--no-exclusive"]),
         *([f"--take-over-from={backup.spec.take_over_from}"] if backup.spec.take_over_from else ()),
         "--report=/dev/termination-log",

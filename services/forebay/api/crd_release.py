@@ -16,7 +16,7 @@ def release_sentence(version: str) -> str:
 def is_older(description: str, version: str) -> bool:
     """Return whether a CRD's description comes from a Forebay release before `version`.
 
-    A description that names no release counts as older, because releases before 0.10.0 named none.
+    A description that names no release counts as older.
     """
     return _numbers(description) < _numbers(release_sentence(version))
 

@@ -78,8 +78,7 @@ class DeclarationHandler:
             lambda: node.publisher(options),
             request.WhichOneof("resource") or "",
         )
-        # Without `reads_more`, a client of 0.11.0 would send neither `audience` nor `more`.
-        return pb.DeclarePublisherResponse(declaration=number, reads_more=True)
+        return pb.DeclarePublisherResponse(declaration=number)
 
     def subscriber(self, request: pb.DeclareSubscriberRequest) -> pb.DeclareSubscriberResponse:
         """Declare a subscriber."""

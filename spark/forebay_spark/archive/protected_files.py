@@ -2,7 +2,7 @@
 
 Trino's vacuum deletes every old file that the log does not name, unless it is in `_delta_log`. Each of the directories
 `_forebay...` therefore has a counterpart `_delta_log/.forebay...`. Rejected rows are stored only there. Small files
-that must last, such as the positions of queues, have a copy there, and readers of earlier releases use the original.
+that must last, such as the positions of queues, have a copy there, which is read if the original is gone.
 
 The dot sorts before the log's version numbers, so a listing that starts at a version skips these directories.
 """

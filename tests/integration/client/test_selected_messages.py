@@ -4,7 +4,6 @@ import asyncio
 import json
 from contextlib import AsyncExitStack, aclosing, closing, suppress
 
-import grpc
 import pika
 import pytest
 
@@ -16,7 +15,6 @@ from forebay.client import (
     Selector,
     Store,
     UnavailableError,
-    UnimplementedError,
 )
 from forebay.client.store.trace_events import kind_name
 from forebay.client.sync import SyncStore
@@ -156,35 +154,6 @@ async def test_selector_keeps_the_values_that_it_was_given(store):
     headers.clear()
     assert [await store.count_messages("failed", select) for select in selectors] == [1, 1, 1, 1]
     assert await store.purge("failed", select=selectors[0]) == 1
-
-
-async def test_store_without_selectors_neither_purges_nor_lists_everything():
-    """The server is a fake with the two methods of 0.11.0, which would ignore a selector."""
-    called = []
-
-    async def record(request, _context):
-        called.append(request)
-        return b""
-
-    old = grpc.aio.server()
-    methods = dict.fromkeys(("Purge", "Browse"), grpc.unary_unary_rpc_method_handler(record))
-    old.add_generic_rpc_handlers([grpc.method_handlers_generic_handler("forebay.store.v1.StoreService", methods)])
-    port = old.add_insecure_port("127.0.0.1:0")
-    await old.start()
-    try:
-        async with Store.connect(f"127.0.0.1:{port}") as store:
-            calls = (
-                store.purge("q", select=CARD),
-                ids(store, "q", CARD),
-                store.replay("q", CARD),
-                anext(store.trace("q")),
-            )
-            for call in calls:
-                with pytest.raises(UnimplementedError, match="upgrade the service"):
-                    await call
-    finally:
-        await old.stop(0)
-    assert not called
 
 
 async def test_blocking_client_selects_and_traces(server, store):

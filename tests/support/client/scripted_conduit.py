@@ -73,7 +73,7 @@ class ScriptedService:
 
     async def DeclarePublisher(self, request, **options):  # noqa: N802
         number = (await self.DeclareToken(request, **options)).declaration
-        return pb.DeclarePublisherResponse(declaration=number, reads_more=True)
+        return pb.DeclarePublisherResponse(declaration=number)
 
     DeclareSubscriber = DeclareToken
     Answer = Publish

@@ -113,7 +113,7 @@ class ArchiveReplay(TableMover):
 
     async def run(self):
         options = "--store", self.target.address, "--input", self.table, "--queue", self.queue, "--run-id", self.name
-        options += "--address", self.name  # in the virtual host of each message
+        options += "--routing-key", self.name  # in the virtual host of each message
         return not (await asyncio.to_thread(run_job, FakeSpark(), "replay", *options)).failures
 
 

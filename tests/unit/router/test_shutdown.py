@@ -265,7 +265,7 @@ async def test_receipt_for_a_process_between_routers_outlasts_the_stop_of_the_ne
 async def test_silent_process_delays_the_stop_by_one_second(domain):
     router = domain.routers[0]
     call = FakeCall(router, "Attach")
-    await call.write(pb.AttachRequest(hello=pb.Hello(process="mute", incarnation=1, confirms_stop=True)))
+    await call.write(pb.AttachRequest(hello=pb.Hello(process="mute", incarnation=1)))
     await settle()
 
     assert await router.stop() == pytest.approx(1, abs=0.1)
@@ -348,7 +348,7 @@ async def test_stop_does_not_wait_for_a_peer_that_has_gone(domain):
 async def test_stop_does_not_wait_for_a_process_that_has_crashed_meanwhile(domain):
     [router] = domain.routers
     call = FakeCall(router, "Attach")
-    await call.write(pb.AttachRequest(hello=pb.Hello(process="mute", incarnation=1, confirms_stop=True)))
+    await call.write(pb.AttachRequest(hello=pb.Hello(process="mute", incarnation=1)))
     await settle()
     asyncio.get_running_loop().call_later(0.1, call.cancel)
 

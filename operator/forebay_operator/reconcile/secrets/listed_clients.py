@@ -3,11 +3,9 @@
 from collections.abc import Collection
 from contextlib import suppress
 
-from forebay.api.access.expansion import with_named_clients
-from forebay.api.access.principals import CLIENTS, KUBECTL
+from forebay.api.access.principals import KUBECTL
 from forebay.api.narrowing.stated import stated_field
 from forebay.api.v1alpha1 import StoreSpec
-from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
 from forebay_operator.body import Body
 from forebay_operator.errors import NotFoundError
 from forebay_operator.kube import KubeClient
@@ -39,16 +37,10 @@ def stated_exports(service: Body) -> dict[str, str]:
     return {client: exported[client] for client in stated_clients(service) if client in exported}
 
 
-def for_pods(service: Body, refused: Collection[str] = ()) -> Body:
-    """Return a service's manifest as its pods get it: without the `refused` clients, and with `@clients` expanded.
-
-    The pods of 0.11.0, which run during a rolling upgrade, take that word to mean nobody.
-    """
+def without_clients(service: Body, refused: Collection[str]) -> Body:
+    """Return a service's manifest without the `refused` clients in `spec.clients`."""
+    if not refused:
+        return service
     spec = service.get("spec", {})
     clients = [client for client in stated_field(StoreSpec, spec, "clients", ()) if client not in refused]
-    changes: Body = {"clients": clients} if refused else {}
-    rules = stated_field(StoreSpec, spec, "access", ())
-    if any(rule.principal == CLIENTS for rule in rules):
-        named = with_named_clients(rules, service["metadata"]["namespace"], clients)
-        changes["access"] = [rule.given() for rule in named[:MAX_ACCESS_RULES]]
-    return service | {"spec": spec | changes} if changes else service
+    return service | {"spec": spec | {"clients": clients}}

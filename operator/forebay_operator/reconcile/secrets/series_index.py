@@ -8,7 +8,6 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 
 from forebay.api.access.principals import KUBECTL, client_of
-from forebay.api.access.series import Series
 from forebay.common.security.certificates import CHAIN
 from forebay_operator.body import Body, identity_of
 from forebay_operator.certificates import series_of
@@ -19,8 +18,8 @@ from forebay_operator.reconcile.secret_store import SecretStore, secret_bytes
 from forebay_operator.reconcile.secrets.listed_clients import list_services, stated_clients
 from forebay_operator.resources import ServiceNames
 
-Held = dict[str, Series | None]
-"""The series in the Secret of each client of a service. None stands for a missing or damaged Secret."""
+Held = dict[str, str | None]
+"""The ID of the series in the Secret of each client of a service. None stands for a missing or damaged Secret."""
 
 
 class SeriesIndex:
@@ -37,7 +36,7 @@ class SeriesIndex:
         self._namespaces: dict[str, dict[Key, Held]] = {}
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
-    async def valid(self, service: Body, children: Iterable[Body]) -> dict[str, list[Series]]:
+    async def valid(self, service: Body, children: Iterable[Body]) -> dict[str, list[str]]:
         """Return the valid series of each client that a service lists or one of its StoreUsers names, by client."""
         namespace = service["metadata"]["namespace"]
         services = await self._services(namespace)

@@ -17,7 +17,7 @@ def expanded(rules: Sequence[AccessRule], kind: str, namespace: str, clients: Co
     `clients` are the client names that replace the reserved word `@clients`.
     """
     found: list[AccessRule] = []
-    for rule in with_named_clients(rules, namespace, clients):
+    for rule in _with_named_clients(rules, namespace, clients):
         methods = tuple(method for entry in rule.methods for method in ROLES[kind].get(entry, (entry,)))
         if rule.principal == FOREBAY:
             found += _forebay_rules(methods, kind, namespace)
@@ -26,7 +26,7 @@ def expanded(rules: Sequence[AccessRule], kind: str, namespace: str, clients: Co
     return tuple(found)
 
 
-def with_named_clients(rules: Sequence[AccessRule], namespace: str, clients: Collection[str]) -> Rules:
+def _with_named_clients(rules: Sequence[AccessRule], namespace: str, clients: Collection[str]) -> Rules:
     """Replace each access rule for the reserved word `@clients` with one rule for each named client.
 
     The new rules come last, so that they are the ones lost if the list is later cut to its maximum length.

@@ -6,32 +6,24 @@ accepts only the series that are in a Secret now. The operator lists them in the
 
 import json
 from collections.abc import Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 
 from forebay.api.access.principals import client_principal
 
 ANNOTATION = "forebay.dev/client-series"
-"""The annotation with the valid series on a service's manifest. Only the copy that its pods receive has it."""
+"""The annotation with the valid series on a service's manifest. Only the copy that its pods receive has it.
+
+Its value is a JSON object with a list of series for each client. Each series is an array that begins with the ID.
+"""
+
+ClientSeries = Mapping[str, Sequence[str]]
+"""The IDs of each client's valid series, by its principal. A principal that is missing is not checked."""
 
 
-class Series(NamedTuple):
-    """Identifies the certificates that one Secret has held."""
-
-    id: str
-    unmarked_before: int = 0
-    """Certificates without an ID that were issued before this Unix time belong to the series too.
-
-    Releases up to 0.11.0 wrote no ID, and a program may still use the certificate that their last renewal replaced.
-    """
-
-
-ClientSeries = Mapping[str, Sequence[Series]]
-"""The valid series of each client, by its principal. A principal that is missing is not checked."""
-
-
-def with_series(service: Mapping[str, Any], series: Mapping[str, Sequence[Series]]) -> dict[str, Any]:
+def with_series(service: Mapping[str, Any], series: Mapping[str, Sequence[str]]) -> dict[str, Any]:
     """Return a service's manifest with the annotation that lists the valid series, which are given by client name."""
-    annotations = service["metadata"].get("annotations", {}) | {ANNOTATION: json.dumps(series, sort_keys=True)}
+    listed = {client: [[series_id] for series_id in ids] for client, ids in series.items()}
+    annotations = service["metadata"].get("annotations", {}) | {ANNOTATION: json.dumps(listed, sort_keys=True)}
     return {**service, "metadata": service["metadata"] | {"annotations": annotations}}
 
 
@@ -40,4 +32,4 @@ def series_in(service: Mapping[str, Any]) -> ClientSeries:
     metadata = service["metadata"]
     listed = json.loads(metadata.get("annotations", {}).get(ANNOTATION, "{}"))
     namespace = metadata.get("namespace", "default")
-    return {client_principal(name, namespace): [Series(*entry) for entry in found] for name, found in listed.items()}
+    return {client_principal(name, namespace): [entry[0] for entry in found] for name, found in listed.items()}

@@ -28,8 +28,8 @@ def restart_delay(failures: int) -> timedelta:
 def store_arguments(spec: CompactionSpec, addresses: Mapping[str, str]) -> list[str]:
     """Return an archive job's `--store` options.
 
-    `addresses` has each Store's address by name. The form `NAME=ADDRESS` is used only for continuous or Delta archives,
-    because older job images do not accept it.
+    `addresses` has each Store's address by name. The form `NAME=ADDRESS` is used only for continuous archives and those
+    whose spec requires Delta. The others may have a table too, whose rows and records name their Store `default`.
     """
     is_named = spec.is_continuous or (spec.archive is not None and spec.archive.table_format is TableFormat.DELTA)
     values = (f"{name}={addresses[name]}" if is_named else addresses[name] for name in spec.archived_queues)
@@ -39,7 +39,7 @@ def store_arguments(spec: CompactionSpec, addresses: Mapping[str, str]) -> list[
 def archive_arguments(spec: CompactionSpec) -> list[str]:
     """Convert a Compaction's `spec.archive` to the command-line options of the archive job.
 
-    An unset field adds no option, so that older job images, which may not know it, keep working.
+    An unset field adds no option, so that the job's default applies.
     """
     archive = spec.archive
     if archive is None:

@@ -49,8 +49,6 @@ class Option:
     """The shortest and the longest value that a duration option accepts."""
     attribute: str = ""
     """The option's attribute in the job's parsed arguments, if that differs from the flag's name."""
-    aliases: tuple[str, ...] = ()
-    """The option's former flags, which still work."""
     alternatives: str = ""
     """The name of a group of mutually exclusive options that this option belongs to, or an empty string.
 
@@ -285,7 +283,6 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
             "KEY",
             "Routing key to publish with. Default: each message's own.",
             attribute="address",
-            aliases=("--address",),  # The operator of 0.11.0 passes it.
         ),
         Option("--to-exchange", "NAME", "Publish to this exchange."),
         Option("--to-queue", "NAME", "Publish only to this queue."),

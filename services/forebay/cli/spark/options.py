@@ -49,7 +49,6 @@ def _parameter(name: str, option: Option) -> inspect.Parameter:
     kind: Any = StrEnum("Choice", option.choices) if option.choices else _TYPES.get(option.kind, str)
     details = typer.Option(
         option.flag,
-        *option.aliases,
         metavar=option.metavar or None,
         help=option.help,
         min=1 if kind is int else None,

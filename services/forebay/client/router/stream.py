@@ -172,7 +172,6 @@ class RouterStream:
         self._call = call
         hello.process, hello.incarnation = self._process.name, self._process.incarnation
         hello.returning = self.attachments > 0
-        hello.confirms_stop = True  # A router of 0.11.0 otherwise ends the stream unannounced.
         self._stop_due = self._has_stopped = False
         async with handshake():
             await call.write(pb.AttachRequest(hello=hello))

@@ -60,7 +60,6 @@ class ConfigServicer(ConfigServiceServicer):
             service=self._state.name,
             version=version("forebay"),
             ready=self._state.ready,
-            accepts_parts=True,  # The operator of 0.11.0 otherwise does not split a large configuration.
             parts=list(self._parts.by_name),
         )
         if not request.brief:

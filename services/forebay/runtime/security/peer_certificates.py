@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.api.access.series import ClientSeries
 from forebay.common.errors import PermissionDeniedError, UnavailableError
-from forebay.common.security.certificates import AUTHORITIES, CHAIN, CLIENT_AUTHORITIES, dns_names
+from forebay.common.security.certificates import AUTHORITIES, CLIENT_AUTHORITIES, dns_names
 
 if TYPE_CHECKING:  # only a service with TLS loads cryptography
     from cryptography.x509 import Certificate
@@ -28,16 +28,11 @@ class Issue(NamedTuple):
 
     principal: str
     series: str
-    """The ID that the certificate is marked with, or else its serial number."""
-    unmarked_at: float | None
-    """The Unix time at which it was issued, if it has no mark."""
+    """The ID that the certificate is marked with. Releases up to 0.11.0 wrote none, so it is then the serial number."""
 
     def is_revoked(self, valid: ClientSeries) -> bool:
         """Return whether the service checks this principal, and none of its valid series has the certificate."""
-        return self.principal in valid and not any(
-            series.id == self.series or (self.unmarked_at is not None and self.unmarked_at < series.unmarked_before)
-            for series in valid[self.principal]
-        )
+        return self.principal in valid and self.series not in valid[self.principal]
 
 
 class PeerCertificate(NamedTuple):
@@ -78,8 +73,8 @@ def _issue(certificate: Certificate, principal: str) -> Issue | None:
     if not any(str(issuer.value).startswith(f"{ORGANIZATION} ") for issuer in issuers):
         return None
     for mark in certificate.subject.get_attributes_for_oid(NameOID.SERIAL_NUMBER):
-        return Issue(principal, str(mark.value), None)
-    return Issue(principal, f"{certificate.serial_number:x}", certificate.not_valid_before_utc.timestamp())
+        return Issue(principal, str(mark.value))
+    return Issue(principal, f"{certificate.serial_number:x}")
 
 
 def revoked_error(name: str) -> UnavailableError:
@@ -106,7 +101,6 @@ class CertificateChecker:
         self._issuers: set[Certificate] = set()
         """The only CAs that may issue client certificates. If empty, all trusted ones may."""
         self._issuers_pem = b""
-        self._served: set[Certificate] = set()
         self._foreign = lru_cache(CACHED)(self._is_foreign)
         self.refresh()
 
@@ -125,10 +119,6 @@ class CertificateChecker:
         pem = b""
         if directory and (directory / CLIENT_AUTHORITIES).exists():
             pem = (directory / CLIENT_AUTHORITIES).read_bytes()
-            # During a rolling upgrade, the service's pods of 0.11.0 call with the certificate that they serve.
-            if (served := _load((directory / CHAIN).read_bytes())[0]) not in self._served:
-                self._served.add(served)
-                self._foreign.cache_clear()
         if pem != self._issuers_pem:
             self._issuers, self._issuers_pem = set(_load(pem)) if pem else set(), pem
             self._foreign.cache_clear()
@@ -162,7 +152,7 @@ class CertificateChecker:
 
     def _is_foreign(self, chain: tuple[Certificate, ...]) -> bool:
         # The operator signs directly. The rest of a chain is whatever the client has chosen to send.
-        return not (chain and (chain[0] in self._served or _issued_by_any(chain[:1], self._issuers)))
+        return not (chain and _issued_by_any(chain[:1], self._issuers))
 
     def _is_distrusted(self, chain: tuple[Certificate, ...]) -> bool:
         return _issued_by_any(chain, self._removed) and not _issued_by_any(chain, self._trusted)

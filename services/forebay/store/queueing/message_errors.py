@@ -7,7 +7,7 @@ replicated and backed up with the queue. Many messages usually share an error, s
   identifies this text.
 - `MESSAGE_MARK`, a priority level (1 byte) and a sequence number (8 bytes). The value is the number of a text.
 
-A crash, or a primary of 0.11.0, can remove a message and leave its marks. `restore` deletes those.
+A crash can remove a message and leave its marks. `restore` deletes those.
 """
 
 from bisect import bisect_right

@@ -133,8 +133,7 @@ def _choose(
         by_name, key=lambda replica: (_position(replica), replica.verified, replica.available), reverse=True
     )
     # Each of them has every confirmed message, so a working disk counts for more than the position.
-    ranks_alike = all(replica.HasField("space") for replica in intact)  # A pod of 0.11.0 ignores the space.
-    if ranks_alike and any(replica.space.has_room and replica.available for replica in intact):
+    if any(replica.space.has_room and replica.available for replica in intact):
         ranked.sort(key=lambda replica: not replica.space.has_room)
     too_slow = max(FAILING_SECONDS, FASTER * min(replica.sync_seconds for replica in intact))
     ranked.sort(key=lambda replica: replica.sync_seconds >= too_slow)
@@ -156,11 +155,8 @@ def has_roomier_successor(lease: LeaseState, mirrors: Sequence[pb.ReplicaStatus]
     """
     successors = _successors(lease, mirrors)
     roomy = [mirror for mirror in successors if mirror.space.has_room]
-    return (
-        all(mirror.HasField("space") for mirror in mirrors)
-        and any(mirror.sync_seconds < FAILING_SECONDS for mirror in roomy)
-        and all(mirror.space.capacity_bytes > capacity_bytes for mirror in roomy)
-    )
+    has_working_disk = any(mirror.sync_seconds < FAILING_SECONDS for mirror in roomy)
+    return has_working_disk and all(mirror.space.capacity_bytes > capacity_bytes for mirror in roomy)
 
 
 def _successors(lease: LeaseState, mirrors: Sequence[pb.ReplicaStatus]) -> list[pb.ReplicaStatus]:

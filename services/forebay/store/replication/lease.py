@@ -145,7 +145,7 @@ class StoreLease(KubeLease):
 def _parse(body: dict[str, Any]) -> LeaseState:
     annotations = body.get("metadata", {}).get("annotations") or {}
     epoch, _, step = annotations.get(FLOOR, "").partition(".")
-    # A pod of 0.11.0 moves the floor and leaves this annotation as it is, so it repeats the epoch.
+    # The annotation repeats the epoch, because a pod of 0.11.0 may have moved the floor without updating it.
     term_epoch, _, term_id = annotations.get(FLOOR_TERM, "").partition(".")
     return LeaseState(
         str(body.get("spec", {}).get("holderIdentity") or ""),

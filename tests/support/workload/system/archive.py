@@ -61,7 +61,7 @@ class Archive(Feature):
         for body in self._recorded:
             self.ledger.expect(["again"], body, ["headers"])
             self.ledger.confirm(["again"], body)
-        options = ["--input", self.table, "--address", "plant.again.temperature", "--cores", 1]
+        options = ["--input", self.table, "--routing-key", "plant.again.temperature", "--cores", 1]
         await self.site.command("spark", "replay", "--store", self.site.address(), *options)
         async with running(self.receive(partial(self.consumer, self.site), "again", "again")):
             await self.until_arrived("again")

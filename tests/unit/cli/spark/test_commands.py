@@ -6,7 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 from forebay.cli.errors import InputError
-from forebay.cli.spark import launcher
+from forebay.cli.spark import commands
 from forebay.cli.spark.commands import group
 from forebay_spark.__main__ import build_parser
 
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 def options_of(monkeypatch):
     def parse(command):
         jobs = []
-        monkeypatch.setattr(launcher, "run_job", lambda arguments, output: jobs.append(arguments))
+        monkeypatch.setattr(commands, "run_job", lambda arguments, output: jobs.append(arguments))
         result = CliRunner().invoke(group, shlex.split(command), catch_exceptions=False)
         assert result.exit_code == 0, result.output
         return build_parser(jobs[0][:1]).parse_args(jobs[0])
@@ -58,15 +58,11 @@ def test_convert_archive_command_passes_the_output_path_to_the_job(options_of):
 def test_replay_command_passes_its_options_to_the_job(options_of):
     options = options_of(
         "replay --store s:1 --input file:///lake --from 2026-03-01 --until 2026-03-02 --where=-priority<0 "
-        "--address again --run-id once --rate 0.5"
+        "--routing-key again --run-id once --rate 0.5"
     )
     assert options.rate == 0.5
     assert (str(options.input), options.since.day, options.until.day) == ("/lake", 1, 2)
     assert (options.queue, options.where, options.address, options.run_id) == ([], "-priority<0", "again", "once")
-
-
-def test_replay_takes_the_routing_key_by_its_present_name(options_of):
-    assert options_of("replay --store s:1 --input lake --routing-key again").address == "again"
 
 
 def test_replay_rejects_an_empty_filter(options_of):

@@ -401,7 +401,7 @@ async def test_distant_worker_that_ends_under_load_loses_no_job_and_leaves_promp
 async def test_process_that_ends_while_its_router_is_about_to_stop_sends_its_receipts_through_the_next(domain):
     inbox, first = Inbox(stalled=True), domain.routers[0]
     silent = FakeCall(first, "Attach")  # It keeps the router's streams open for a second.
-    await silent.write(pb.AttachRequest(hello=pb.Hello(process="silent", incarnation=1, confirms_stop=True)))
+    await silent.write(pb.AttachRequest(hello=pb.Hello(process="silent", incarnation=1)))
     shop = await domain.thread("shop")
     async with domain.connect("billing") as process:
         await process.thread("billing", inbox)

@@ -172,20 +172,19 @@ async def test_only_scheduled_runs_prune_and_they_keep_the_pinned_backup(env):
 @pytest.mark.parametrize(
     ("spec", "expected"),
     [
-        ({}, ["--writer={uid}"]),
-        ({"exclusive": False}, ["--writer={uid}", "--no-exclusive"]),
-        ({"exclusive": False, "takeOverFrom": "lost"}, ["--writer={uid}", "--take-over-from=lost"]),
-        ({"exclusive": True}, ["--writer={uid}"]),
-        ({"takeOverFrom": "lost"}, ["--writer={uid}", "--take-over-from=lost"]),
+        ({}, []),
+        ({"exclusive": False}, ["--no-exclusive"]),
+        ({"exclusive": False, "takeOverFrom": "lost"}, ["--take-over-from=lost"]),
+        ({"exclusive": True}, []),
+        ({"takeOverFrom": "lost"}, ["--take-over-from=lost"]),
     ],
 )
-async def test_exclusive_backup_names_the_uid_of_its_target(env, spec, expected):
+async def test_job_reserves_its_location_unless_the_spec_says_otherwise(env, spec, expected):
     await env.schedule(**spec)
-    uid = env.kube.get(STORE, "shop")["metadata"]["uid"]
     [job] = env.jobs
     command = job["spec"]["template"]["spec"]["containers"][0]["command"]
     options = [word for word in command if word.startswith(("--writer", "--no-exclusive", "--take-over-from"))]
-    assert options == [word.format(uid=uid) for word in expected]
+    assert options == expected
 
 
 @pytest.mark.parametrize(

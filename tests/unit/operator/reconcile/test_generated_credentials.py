@@ -57,11 +57,10 @@ async def test_invalid_change_keeps_the_key(harness, change):
     assert keys(harness) == before != {}
 
 
-async def test_node_that_is_paused_for_the_upgrade_never_requires_a_key(harness):
+async def test_anonymous_node_requires_no_key_while_it_is_paused(harness):
     def sent_spec():
         return harness.service("press", "conduitnode").document.manifests[0]["spec"]
 
-    # This stores the configuration that 0.11.0 stores for an empty spec, and that its pods accept.
     await applied(harness, conduitnode(allowAnonymous=True))
     assert sent_spec() == {}
     harness.annotate(CONDUIT_NODE, "press", **{PAUSED: "true"})

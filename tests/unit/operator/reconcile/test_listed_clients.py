@@ -58,12 +58,6 @@ async def test_removed_client_is_refused_although_another_service_lists_it(env, 
     assert may_call(env) == set()
 
 
-async def test_pods_get_the_clients_word_expanded(env):
-    await applied(env, store(clients=["till"], access=[SENDERS]))
-    [manifest] = env.service("shop", "store").document.manifests
-    assert manifest["spec"]["access"] == [SENDERS | {"principal": CALLERS["till"]}]
-
-
 @pytest.mark.parametrize(
     ("before", "after"),
     [([SENDERS], [SENDERS]), ([SENDERS], []), ([], [SENDERS]), ([], [SENDERS | {"principal": "*"}])],

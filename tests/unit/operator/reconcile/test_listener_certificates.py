@@ -54,9 +54,11 @@ async def test_ca_of_a_service_issues_clients_only_if_it_is_trusted(harness, tmp
     plugin = secret_bytes(harness.kube.get(SECRET, "shop-store-client-kubectl"))["tls.crt"]
     as_client = ServerAsClient(tmp_path / "tls").current.chain
     assert (as_client == chain) == bool(trust)
-    for pem in (plugin, as_client, chain):
+    for pem in (plugin, as_client):
         checker.check(parse_peer_certificate(pem))
     stranger = parse_peer_certificate(company.issue("wiki", DNSName("wiki.example.com"))[0] + plugin)
     checker.check(stranger._replace(chain=(), is_device=True))
     with nullcontext() if trust else pytest.raises(PermissionDeniedError, match=r"wiki\.example\.com.*trustClients"):
         checker.check(stranger)
+    with nullcontext() if trust else pytest.raises(PermissionDeniedError, match="trusted only for servers"):
+        checker.check(parse_peer_certificate(chain))

@@ -6,7 +6,7 @@ from datetime import timedelta
 
 import pytest
 
-from forebay.api.access.series import series_in
+from forebay.api.access.series import ANNOTATION, series_in, with_series
 from forebay.runtime.security.peer_certificates import parse_peer_certificate
 from forebay_operator.certificates import Authority
 from forebay_operator.kube.kinds import ANNOUNCER, SECRET, STORE
@@ -104,14 +104,14 @@ async def test_restore_into_another_cluster_locks_out_nobody(env):
 
 
 @pytest.mark.parametrize("name", [TILL, USER])
-async def test_certificates_of_the_last_release_work_until_their_secret_is_deleted(env, name):
+async def test_unmarked_certificate_works_until_its_secret_is_deleted(env, name):
     authority = await env.world.authorities.of("news", Depth.RECONCILE)
     principal = ".".join(parse_peer_certificate(chain(env, name)).name.split(".")[-4:])
     replaced = authority.issue([principal], env.now() - timedelta(days=60, seconds=20)).chain
     current = put_certificate(env, name, authority.issue([principal], env.now()))
     env.restart()
     await env.settle()
-    assert (chain(env, name), accepts(env, current), accepts(env, replaced)) == (current, True, True)
+    assert (chain(env, name), accepts(env, current), accepts(env, replaced)) == (current, True, name == USER)
     env.clock.advance(61 * DAY)
     await env.verify()
     assert (chain(env, name) != current, accepts(env, current)) == (True, True)
@@ -120,12 +120,19 @@ async def test_certificates_of_the_last_release_work_until_their_secret_is_delet
     assert not accepts(env, current)
 
 
-async def test_certificate_of_the_last_release_whose_secret_is_gone_is_not_revived(env):
+async def test_unmarked_certificate_whose_secret_is_gone_is_not_revived(env):
     authority = await env.world.authorities.of("news", Depth.RECONCILE)
     old = authority.issue(["till.news.client.forebay"], env.now() - timedelta(days=1)).chain
     put_certificate(env, ELSEWHERE, authority.issue(["till.news.client.forebay"], env.now()))
     await env.verify()
     assert not accepts(env, old)
+
+
+def test_series_keep_the_format_of_the_last_release():
+    service = {"metadata": {"namespace": "news", "annotations": {ANNOTATION: '{"till": [["a1", 0], ["b2", 7]]}'}}}
+    assert series_in(service) == {"till.news.client.forebay": ["a1", "b2"]}
+    written = with_series(service, {"till": ["a1", "b2"]})["metadata"]["annotations"]
+    assert written == {ANNOTATION: '{"till": [["a1"], ["b2"]]}'}
 
 
 @pytest.mark.parametrize("forged", ["ca", "name"])

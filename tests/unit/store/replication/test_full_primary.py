@@ -72,8 +72,8 @@ async def test_primary_that_its_transient_messages_have_filled_keeps_its_role(wo
     assert await keeps_its_role(world, 15)
 
 
-def mirror(name, free=None, **fields):
-    space = None if free is None else pb.ReplicaSpace(has_room=free == ROOMY, capacity_bytes=free)
+def mirror(name, free, **fields):
+    space = pb.ReplicaSpace(has_room=free == ROOMY, capacity_bytes=free)
     return pb.ReplicaStatus(name=name, state={"cluster": "cluster"}, space=space, **{"available": True, **fields})
 
 
@@ -85,7 +85,6 @@ def mirror(name, free=None, **fields):
         pytest.param([mirror("b", FULL), mirror("c", ROOMY, sync_seconds=3)], "b", False, id="slow"),
         pytest.param([mirror("b", FULL), mirror("c", ROOMY, available=False)], "b", False, id="unavailable"),
         pytest.param([mirror("b", FULL), mirror("d", ROOMY)], "b", False, id="not in sync"),
-        pytest.param([mirror("b"), mirror("c", ROOMY)], "b", False, id="earlier release"),
     ],
 )
 def test_handover_happens_only_if_the_election_would_choose_a_mirror_with_room(mirrors, elected, hands_over):

@@ -225,12 +225,10 @@ class DeclarePublisherRequest(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., uri: _Optional[str] = ..., rid: _Optional[int] = ..., conduit: _Optional[int] = ..., reliable: _Optional[bool] = ..., congestion: _Optional[_Union[Congestion, str]] = ..., deadline: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., switching: _Optional[bool] = ..., history: _Optional[int] = ...) -> None: ...
 
 class DeclarePublisherResponse(_message.Message):
-    __slots__ = ("declaration", "reads_more")
+    __slots__ = ("declaration",)
     DECLARATION_FIELD_NUMBER: _ClassVar[int]
-    READS_MORE_FIELD_NUMBER: _ClassVar[int]
     declaration: int
-    reads_more: bool
-    def __init__(self, declaration: _Optional[int] = ..., reads_more: _Optional[bool] = ...) -> None: ...
+    def __init__(self, declaration: _Optional[int] = ...) -> None: ...
 
 class Period(_message.Message):
     __slots__ = ("origin", "period", "duration")

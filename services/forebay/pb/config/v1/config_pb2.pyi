@@ -125,14 +125,13 @@ class GetStatusRequest(_message.Message):
     def __init__(self, brief: _Optional[bool] = ..., results_since: _Optional[str] = ...) -> None: ...
 
 class GetStatusResponse(_message.Message):
-    __slots__ = ("revision", "service", "version", "resources", "degradations", "ready", "accepts_parts", "parts", "results_token", "results_are_changes", "outdated_resources", "warnings", "spill_backlogs", "packable_bytes", "spill_usage", "key_lists")
+    __slots__ = ("revision", "service", "version", "resources", "degradations", "ready", "parts", "results_token", "results_are_changes", "outdated_resources", "warnings", "spill_backlogs", "packable_bytes", "spill_usage", "key_lists")
     REVISION_FIELD_NUMBER: _ClassVar[int]
     SERVICE_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
     DEGRADATIONS_FIELD_NUMBER: _ClassVar[int]
     READY_FIELD_NUMBER: _ClassVar[int]
-    ACCEPTS_PARTS_FIELD_NUMBER: _ClassVar[int]
     PARTS_FIELD_NUMBER: _ClassVar[int]
     RESULTS_TOKEN_FIELD_NUMBER: _ClassVar[int]
     RESULTS_ARE_CHANGES_FIELD_NUMBER: _ClassVar[int]
@@ -148,7 +147,6 @@ class GetStatusResponse(_message.Message):
     resources: _containers.RepeatedCompositeFieldContainer[ResourceResult]
     degradations: _containers.RepeatedCompositeFieldContainer[Degradation]
     ready: bool
-    accepts_parts: bool
     parts: _containers.RepeatedScalarFieldContainer[str]
     results_token: str
     results_are_changes: bool
@@ -158,7 +156,7 @@ class GetStatusResponse(_message.Message):
     packable_bytes: int
     spill_usage: SpillUsage
     key_lists: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ..., accepts_parts: _Optional[bool] = ..., parts: _Optional[_Iterable[str]] = ..., results_token: _Optional[str] = ..., results_are_changes: _Optional[bool] = ..., outdated_resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., spill_backlogs: _Optional[_Iterable[_Union[SpillBacklog, _Mapping]]] = ..., packable_bytes: _Optional[int] = ..., spill_usage: _Optional[_Union[SpillUsage, _Mapping]] = ..., key_lists: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, revision: _Optional[int] = ..., service: _Optional[str] = ..., version: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., degradations: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., ready: _Optional[bool] = ..., parts: _Optional[_Iterable[str]] = ..., results_token: _Optional[str] = ..., results_are_changes: _Optional[bool] = ..., outdated_resources: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., warnings: _Optional[_Iterable[_Union[Degradation, _Mapping]]] = ..., spill_backlogs: _Optional[_Iterable[_Union[SpillBacklog, _Mapping]]] = ..., packable_bytes: _Optional[int] = ..., spill_usage: _Optional[_Union[SpillUsage, _Mapping]] = ..., key_lists: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class SpillUsage(_message.Message):
     __slots__ = ("limit_bytes", "used_bytes", "packable_bytes", "saved_bytes", "limited_bytes", "pressing_limit_bytes", "subscription_bytes")

@@ -252,7 +252,7 @@ class Delivery(_message.Message):
     def __init__(self, id: _Optional[int] = ..., sender: _Optional[str] = ..., recipient: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., wants_reply: _Optional[bool] = ..., redelivered: _Optional[bool] = ...) -> None: ...
 
 class Parcel(_message.Message):
-    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms", "held_for", "except_threads", "held_ticket", "partial_receipts", "settled", "member", "settled_from")
+    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms", "held_for", "except_threads", "held_ticket", "settled", "member", "settled_from")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -269,7 +269,6 @@ class Parcel(_message.Message):
     HELD_FOR_FIELD_NUMBER: _ClassVar[int]
     EXCEPT_THREADS_FIELD_NUMBER: _ClassVar[int]
     HELD_TICKET_FIELD_NUMBER: _ClassVar[int]
-    PARTIAL_RECEIPTS_FIELD_NUMBER: _ClassVar[int]
     SETTLED_FIELD_NUMBER: _ClassVar[int]
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     SETTLED_FROM_FIELD_NUMBER: _ClassVar[int]
@@ -289,11 +288,10 @@ class Parcel(_message.Message):
     held_for: str
     except_threads: _containers.RepeatedScalarFieldContainer[str]
     held_ticket: int
-    partial_receipts: bool
     settled: _containers.RepeatedScalarFieldContainer[int]
     member: int
     settled_from: int
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ..., held_for: _Optional[str] = ..., except_threads: _Optional[_Iterable[str]] = ..., held_ticket: _Optional[int] = ..., partial_receipts: _Optional[bool] = ..., settled: _Optional[_Iterable[int]] = ..., member: _Optional[int] = ..., settled_from: _Optional[int] = ...) -> None: ...
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ..., held_for: _Optional[str] = ..., except_threads: _Optional[_Iterable[str]] = ..., held_ticket: _Optional[int] = ..., settled: _Optional[_Iterable[int]] = ..., member: _Optional[int] = ..., settled_from: _Optional[int] = ...) -> None: ...
 
 class WaitProbe(_message.Message):
     __slots__ = ("origin", "wait", "has_producer", "awaits_handler", "fill", "round", "awaiting_fill")
@@ -447,20 +445,18 @@ class AttachRequest(_message.Message):
     def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., births: _Optional[_Iterable[_Union[Birth, _Mapping]]] = ..., memberships: _Optional[_Iterable[_Union[Membership, _Mapping]]] = ..., freight: _Optional[_Union[Freight, _Mapping]] = ..., alarms: _Optional[_Iterable[_Union[Alarm, _Mapping]]] = ..., deaths: _Optional[_Iterable[str]] = ..., leaving: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., next_bytes: _Optional[int] = ..., dropped: _Optional[_Mapping[str, int]] = ..., hold_broadcasts: _Optional[_Mapping[str, bool]] = ..., held_tickets: _Optional[_Mapping[str, int]] = ..., stopped: _Optional[bool] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("process", "incarnation", "wants_socket", "socket_id", "returning", "confirms_stop")
+    __slots__ = ("process", "incarnation", "wants_socket", "socket_id", "returning")
     PROCESS_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     WANTS_SOCKET_FIELD_NUMBER: _ClassVar[int]
     SOCKET_ID_FIELD_NUMBER: _ClassVar[int]
     RETURNING_FIELD_NUMBER: _ClassVar[int]
-    CONFIRMS_STOP_FIELD_NUMBER: _ClassVar[int]
     process: str
     incarnation: int
     wants_socket: bool
     socket_id: bytes
     returning: bool
-    confirms_stop: bool
-    def __init__(self, process: _Optional[str] = ..., incarnation: _Optional[int] = ..., wants_socket: _Optional[bool] = ..., socket_id: _Optional[bytes] = ..., returning: _Optional[bool] = ..., confirms_stop: _Optional[bool] = ...) -> None: ...
+    def __init__(self, process: _Optional[str] = ..., incarnation: _Optional[int] = ..., wants_socket: _Optional[bool] = ..., socket_id: _Optional[bytes] = ..., returning: _Optional[bool] = ...) -> None: ...
 
 class SocketOffer(_message.Message):
     __slots__ = ("id", "grpc_port", "unix", "tcp_port")
@@ -631,24 +627,20 @@ class LinkFragment(_message.Message):
     def __init__(self, offset: _Optional[int] = ..., total: _Optional[int] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class LinkHello(_message.Message):
-    __slots__ = ("router", "domain", "incarnation", "link", "cost", "fragments", "heartbeat_ms", "late_obituaries")
+    __slots__ = ("router", "domain", "incarnation", "link", "cost", "heartbeat_ms")
     ROUTER_FIELD_NUMBER: _ClassVar[int]
     DOMAIN_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     LINK_FIELD_NUMBER: _ClassVar[int]
     COST_FIELD_NUMBER: _ClassVar[int]
-    FRAGMENTS_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_MS_FIELD_NUMBER: _ClassVar[int]
-    LATE_OBITUARIES_FIELD_NUMBER: _ClassVar[int]
     router: str
     domain: str
     incarnation: int
     link: int
     cost: int
-    fragments: bool
     heartbeat_ms: int
-    late_obituaries: bool
-    def __init__(self, router: _Optional[str] = ..., domain: _Optional[str] = ..., incarnation: _Optional[int] = ..., link: _Optional[int] = ..., cost: _Optional[int] = ..., fragments: _Optional[bool] = ..., heartbeat_ms: _Optional[int] = ..., late_obituaries: _Optional[bool] = ...) -> None: ...
+    def __init__(self, router: _Optional[str] = ..., domain: _Optional[str] = ..., incarnation: _Optional[int] = ..., link: _Optional[int] = ..., cost: _Optional[int] = ..., heartbeat_ms: _Optional[int] = ...) -> None: ...
 
 class ThreadChanges(_message.Message):
     __slots__ = ("added", "removed", "complete", "groups_added", "groups_removed", "moving")

@@ -33,13 +33,12 @@ class FollowRequest(_message.Message):
     def __init__(self, begin: _Optional[_Union[FollowBegin, _Mapping]] = ..., contents: _Optional[_Iterable[_Union[MirrorContent, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[QueueChange, _Mapping]]] = ..., step: _Optional[int] = ..., complete: _Optional[bool] = ..., catalog: _Optional[bytes] = ..., probes: _Optional[_Iterable[_Union[MirrorProbe, _Mapping]]] = ..., required_bytes: _Optional[int] = ..., repair: _Optional[bool] = ..., checkpoint: _Optional[_Union[ReplicaSetRecord, _Mapping]] = ..., inventory: _Optional[_Union[InventoryRequest, _Mapping]] = ...) -> None: ...
 
 class FollowBegin(_message.Message):
-    __slots__ = ("epoch", "primary", "relaxed", "cluster", "queues", "records_losses", "history", "recipient")
+    __slots__ = ("epoch", "primary", "relaxed", "cluster", "queues", "history", "recipient")
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     PRIMARY_FIELD_NUMBER: _ClassVar[int]
     RELAXED_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
-    RECORDS_LOSSES_FIELD_NUMBER: _ClassVar[int]
     HISTORY_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     epoch: int
@@ -47,34 +46,27 @@ class FollowBegin(_message.Message):
     relaxed: bool
     cluster: str
     queues: _containers.RepeatedScalarFieldContainer[str]
-    records_losses: bool
     history: _containers.RepeatedCompositeFieldContainer[ReplicaTerm]
     recipient: str
-    def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., records_losses: _Optional[bool] = ..., history: _Optional[_Iterable[_Union[ReplicaTerm, _Mapping]]] = ..., recipient: _Optional[str] = ...) -> None: ...
+    def __init__(self, epoch: _Optional[int] = ..., primary: _Optional[str] = ..., relaxed: _Optional[bool] = ..., cluster: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., history: _Optional[_Iterable[_Union[ReplicaTerm, _Mapping]]] = ..., recipient: _Optional[str] = ...) -> None: ...
 
 class FollowResponse(_message.Message):
-    __slots__ = ("step", "queues", "full_copy", "ids", "accepts_pieces", "sync_seconds", "accepts_moves", "inventory", "applies_keys_and_windows", "pause_seconds")
+    __slots__ = ("step", "queues", "full_copy", "ids", "sync_seconds", "inventory", "pause_seconds")
     STEP_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     FULL_COPY_FIELD_NUMBER: _ClassVar[int]
     IDS_FIELD_NUMBER: _ClassVar[int]
-    ACCEPTS_PIECES_FIELD_NUMBER: _ClassVar[int]
     SYNC_SECONDS_FIELD_NUMBER: _ClassVar[int]
-    ACCEPTS_MOVES_FIELD_NUMBER: _ClassVar[int]
     INVENTORY_FIELD_NUMBER: _ClassVar[int]
-    APPLIES_KEYS_AND_WINDOWS_FIELD_NUMBER: _ClassVar[int]
     PAUSE_SECONDS_FIELD_NUMBER: _ClassVar[int]
     step: int
     queues: _containers.RepeatedCompositeFieldContainer[QueueInventory]
     full_copy: bool
     ids: _containers.RepeatedScalarFieldContainer[bytes]
-    accepts_pieces: bool
     sync_seconds: float
-    accepts_moves: bool
     inventory: InventoryResponse
-    applies_keys_and_windows: bool
     pause_seconds: float
-    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., accepts_pieces: _Optional[bool] = ..., sync_seconds: _Optional[float] = ..., accepts_moves: _Optional[bool] = ..., inventory: _Optional[_Union[InventoryResponse, _Mapping]] = ..., applies_keys_and_windows: _Optional[bool] = ..., pause_seconds: _Optional[float] = ...) -> None: ...
+    def __init__(self, step: _Optional[int] = ..., queues: _Optional[_Iterable[_Union[QueueInventory, _Mapping]]] = ..., full_copy: _Optional[bool] = ..., ids: _Optional[_Iterable[bytes]] = ..., sync_seconds: _Optional[float] = ..., inventory: _Optional[_Union[InventoryResponse, _Mapping]] = ..., pause_seconds: _Optional[float] = ...) -> None: ...
 
 class QueueInventory(_message.Message):
     __slots__ = ("uid", "levels")

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import CONFIRM, PROMPT_RECEIPT, SENT_ONCE
+from forebay.protocols.router.flags import PROMPT_RECEIPT, SENT_ONCE
 from forebay.protocols.router.message import Header, Message
 from forebay.protocols.router.outbox import ALONE_BYTES, Outbox
 from forebay.protocols.router.receipts import receipt_for
@@ -106,9 +106,9 @@ class RequestBuffer:
         self._runs: dict[int, pb.Receipt] = {}
         """The latest unsent "batch received" acknowledgement for each sender, keyed by the sender's stream ID.
 
-        If the sender's next batch follows without a gap and has the same `CONFIRM` flag, this acknowledgement is
-        extended to cover it. That saves sending a second one. Reporting a failed message removes the sender's entry, so
-        that later acknowledgements cannot overtake the report.
+        If the sender's next batch follows without a gap, this acknowledgement is extended to cover it. That saves
+        sending a second one. Reporting a failed message removes the sender's entry, so that later acknowledgements
+        cannot overtake the report.
         """
         self._received = 0
         """Number of received messages whose acknowledgements have not been sent to the router yet."""
@@ -226,24 +226,22 @@ class RequestBuffer:
 
         Consecutive batches from one sender share one acknowledgement.
         """
-        first, count, incarnation, flags = parcel.first, parcel.count, parcel.incarnation, parcel.flags
-        prompt, flags = flags & PROMPT_RECEIPT, flags & CONFIRM
+        first, count, incarnation = parcel.first, parcel.count, parcel.incarnation
         self._received += count
         run = self._runs.get(incarnation)
-        if run is not None and run.first + run.count == first and run.sender == parcel.sender and run.flags == flags:
+        if run is not None and run.first + run.count == first and run.sender == parcel.sender:
             run.count += count
         else:
             run = self._runs[incarnation] = receipt_for(parcel, pb.OUTCOME_RECEIVED)
-            run.flags = flags  # Without CONFIRM, a sender of 0.11.0 does not wait for the handler.
             self._receipts.append(run)
             self.wake_later()
-        if self._received > MAX_UNACKNOWLEDGED or prompt:
+        if self._received > MAX_UNACKNOWLEDGED or parcel.flags & PROMPT_RECEIPT:
             self.flush_receipts()
 
     def received_part(self, parcel: pb.Parcel, sequence: int, count: int) -> None:
         """Queue an acknowledgement for a part of a batch: `count` messages, from the number `sequence` on.
 
-        The sender must support such partial acknowledgements. Consecutive messages share one acknowledgement.
+        Consecutive messages share one acknowledgement.
         """
         part = self._part
         if part is not None and self._part_parcel is parcel and part.first + part.count == sequence:
