@@ -8,6 +8,7 @@ import pytest
 
 from forebay_spark.archive.erasure.deletion import TableDeletion
 from forebay_spark.archive.maintenance.vacuum import DATE_PREFIX, QUEUE_PREFIX, Vacuum
+from forebay_spark.errors import BusyError
 from forebay_spark.storage import s3
 from forebay_spark.storage.s3 import StorageError
 
@@ -61,3 +62,12 @@ def test_deletion_of_rows_discards_neither_its_committed_files_nor_those_of_othe
     storage.files.return_value = [Mock(location=each) for each in (failed, committed, foreign)]
     TableDeletion._discard(deletion, [task], {committed})
     storage.delete.assert_called_once_with(failed)
+
+
+@pytest.mark.parametrize(("error", "is_discarded"), [(BusyError, True), (OSError, False)])
+def test_deletion_of_rows_keeps_the_files_of_a_commit_that_may_still_arrive(error, is_discarded):
+    deletion = Mock(_run=lambda _: [])
+    deletion._log.commit.side_effect = error("the commit has failed")
+    with pytest.raises(error):
+        TableDeletion._replace(deletion, {}, None)
+    assert deletion._discard.called == is_discarded
