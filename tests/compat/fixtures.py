@@ -3,7 +3,7 @@
 import json
 import tarfile
 import time
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from io import BytesIO
 from pathlib import Path
 
@@ -12,6 +12,7 @@ import pytest
 from support.common.archives import extract_all
 from support.common.environment import DATA
 from support.common.releases import COMMITS
+from support.suite.cases import long_except
 
 RELEASED_DATA = DATA / "released"
 RELEASES = {version: RELEASED_DATA / version for version in COMMITS}
@@ -30,6 +31,15 @@ def by_tier(cases: Iterable[str | tuple[str, ...]], slow: Collection[str] = ()) 
         return [pytest.mark.slow] if parts & {*between, *slow} else []
 
     return [pytest.param(case, marks=marks(case)) for case in cases]
+
+
+def first_and_last(releases: Sequence[str]) -> pytest.MarkDecorator:
+    """Parametrize a costly test by release, with the marker `long` on all but the first and the last.
+
+    Other tests must read the same fixture of every release.
+    """
+    cases = long_except([releases[0], releases[-1]], releases, "a further release")
+    return pytest.mark.parametrize("release", cases, indirect=True)
 
 
 def pack(file: Path, directories: Mapping[str, Path], **facts) -> None:

@@ -11,7 +11,7 @@ import pytest_asyncio
 from compat import broker
 from compat.broker import BODIES, SALES
 from compat.channels import amqp_channel, bodies, get_all, wait_for_messages
-from compat.fixtures import by_tier, extract
+from compat.fixtures import by_tier, extract, first_and_last
 from compat.volumes import pods_on, standalone_volumes, store_on
 from integration.store_mqtt.clients import PUBREC, Paho, Raw
 from support.common.commands import run_command
@@ -158,6 +158,7 @@ async def test_bindings_and_dead_letter_targets_route_new_messages(upgraded):
 
 
 @pytest.mark.slow
+@first_and_last(broker.BROKER_RELEASES)
 async def test_primary_and_mirror_replicate_again_and_fail_over(release, tmp_path):
     def publish():
         with amqp_channel(pods.primary) as channel:
@@ -196,6 +197,7 @@ def s3(tmp_path_factory):
 
 @pytest.mark.slow
 @pytest.mark.external
+@first_and_last(broker.BROKER_RELEASES)
 async def test_scheduled_backup_is_found_in_its_bucket_and_gets_a_successor(release, upgraded, s3, tmp_path):
     location = f"s3://readiness/{release}"
     [archive] = (upgraded.directory / "bucket").glob("*.tar")
@@ -212,6 +214,7 @@ async def test_scheduled_backup_is_found_in_its_bucket_and_gets_a_successor(rele
 
 
 @pytest.mark.slow
+@first_and_last(broker.BROKER_RELEASES)
 async def test_archive_job_continues_its_delta_table_with_the_remembered_schema(upgraded):
     table = upgraded.directory / "table"
     rows = [(number, number, date(2026, 3, number + 1), body) for number, body in enumerate(SALES)]

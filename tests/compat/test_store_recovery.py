@@ -8,12 +8,15 @@ import pytest
 
 from compat import store_state as state
 from compat.channels import amqp_channel, bodies, publish
-from compat.fixtures import by_tier, extract
+from compat.fixtures import by_tier, extract, first_and_last
 from compat.volumes import VOLUMES, pods_on
 from compat.wall_clock import set_wall_clock
 from support.store.server import StoreServer
 
-pytestmark = pytest.mark.parametrize("release", by_tier(state.STATE_RELEASES))
+
+@pytest.fixture(params=by_tier(state.STATE_RELEASES))
+def release(request):
+    return request.param
 
 
 @pytest.fixture
@@ -55,6 +58,7 @@ async def test_handover_flags_only_the_messages_of_an_earlier_crash_as_redeliver
     assert await asyncio.to_thread(flags) == [(b"before the crash", True), (b"after the crash", False)]
 
 
+@first_and_last(state.STATE_RELEASES)
 async def test_mirror_takes_over_from_a_primary_whose_log_was_cut_between_two_records(release, start, tmp_path):
     def orders():
         with amqp_channel(pods.primary) as channel:
