@@ -1,4 +1,4 @@
-"""Finds the libraries that Forebay imports and an installation lacks, including imports inside functions."""
+"""Finds the libraries that Forebay imports and an installation lacks, including lazy ones."""
 
 import ast
 import sys
@@ -18,7 +18,7 @@ for statement in {statements!r}:
 
 def _statements(node: ast.AST) -> Iterator[str]:
     if isinstance(node, ast.Import | ast.ImportFrom):
-        statement = ast.unparse(node)
+        statement = ast.unparse(node).removeprefix("lazy ")
         package = statement.split()[1].partition(".")[0]
         if package not in sys.stdlib_module_names and not package.startswith("forebay"):
             yield statement

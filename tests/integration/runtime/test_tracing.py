@@ -1,7 +1,7 @@
 """Traces of calls, sent to a collector."""
 
 import asyncio
-import sys
+from unittest.mock import Mock
 
 import pytest
 from grpc_health.v1.health_pb2 import HealthCheckRequest
@@ -52,6 +52,6 @@ async def test_traced_client_propagates_its_trace_id_to_the_server(service):
 
 
 def test_missing_tracing_extra_error_explains_how_to_install_it(monkeypatch):
-    monkeypatch.setitem(sys.modules, "opentelemetry.exporter.otlp.proto.grpc.trace_exporter", None)
+    monkeypatch.setattr("forebay.runtime.monitoring.tracing.OTLPSpanExporter", Mock(side_effect=ModuleNotFoundError))
     with pytest.raises(TracingUnavailableError, match=r"pip install .*opentelemetry-sdk"):
         make_tracing("http://collector:4317", "echo")

@@ -59,7 +59,7 @@ def test_waiting_calls_are_limited_but_all_streams_can_reconnect_at_once():
 )
 def test_public_grpc_requires_a_login_and_keeps_loopback(monkeypatch, tmp_path, host, addresses):
     configs = []
-    monkeypatch.setattr("forebay.cli.hosting.run.run_up", lambda config, _: configs.append(config))
+    monkeypatch.setattr("forebay.cli.hosting.commands.run_up", lambda config, _: configs.append(config))
     monkeypatch.setenv("FOREBAY_USERNAME", "app")
     monkeypatch.setenv("FOREBAY_PASSWORD", "secret")
     up(listen=host, data=tmp_path, insecure=True)

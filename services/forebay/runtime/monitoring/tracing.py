@@ -35,6 +35,7 @@ class OtelTracing(Tracing):
     def __init__(self, provider: TracerProvider) -> None:
         self._provider = provider
         self._tracer = provider.get_tracer("forebay")
+        self._extract = extract  # imports it now, and not during the first call
 
     def call(self, method: str, context: Context) -> AbstractContextManager[None]:  # noqa: D102
         return nullcontext() if method.startswith(HEALTH) else self._span(method, context)
@@ -45,7 +46,7 @@ class OtelTracing(Tracing):
         metadata = {key: value for key, value in context.invocation_metadata() or () if isinstance(value, str)}
         attributes = {"rpc.system": "grpc", "rpc.service": service, "rpc.method": name}
         with self._tracer.start_as_current_span(
-            method, context=extract(metadata), kind=SpanKind.SERVER, attributes=attributes, record_exception=False
+            method, context=self._extract(metadata), kind=SpanKind.SERVER, attributes=attributes, record_exception=False
         ):
             yield
 
