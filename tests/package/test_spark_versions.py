@@ -16,7 +16,7 @@ from support.spark.queues import blocking_store
 from support.store.server import StoreServer
 
 pytestmark = pytest.mark.timeout(1800)
-VERSION = os.environ.get("PYSPARK_VERSION", "4.0.0")
+VERSION = os.environ.get("PYSPARK_VERSION", "4.1.0")
 UNCOMPRESSED = "--config-settings-package=pyspark:--build-option=--compression=stored"
 """PySpark is published without a wheel, and building one would compress 400 MB of jars again."""
 PROGRAM = PROGRAMS / "spark_versions.py"

@@ -7,11 +7,17 @@ This module has few imports, because Spark loads it in every Python worker that 
 from typing import ClassVar
 
 from pyspark.sql import SparkSession
-from pyspark.sql.datasource import DataSource, DataSourceArrowWriter, DataSourceReader, DataSourceStreamReader
+from pyspark.sql.datasource import (
+    DataSource,
+    DataSourceArrowWriter,
+    DataSourceReader,
+    DataSourceStreamArrowWriter,
+    DataSourceStreamReader,
+)
 from pyspark.sql.types import StructType
 
 from forebay_spark.connector.schema import schema_with
-from forebay_spark.connector.versions import DataSourceStreamArrowWriter, check_stream_reading, check_stream_writing
+from forebay_spark.connector.versions import check_stream_reading
 from forebay_spark.history.source import TableSource
 
 FORMAT = "forebay.store"
@@ -89,7 +95,6 @@ class StoreSource(DataSource):
 
     def streamWriter(self, schema: StructType, overwrite: bool) -> DataSourceStreamArrowWriter:
         """Create the writer for `DataFrame.writeStream`. It appends messages whatever the query's output mode."""
-        check_stream_writing()
         from forebay_spark.connector.writers import StreamWriter
 
         return StreamWriter(self.options, schema)

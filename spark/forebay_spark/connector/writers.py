@@ -6,7 +6,7 @@ from uuid import uuid4
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark import TaskContext
-from pyspark.sql.datasource import DataSourceArrowWriter, WriterCommitMessage
+from pyspark.sql.datasource import DataSourceArrowWriter, DataSourceStreamArrowWriter, WriterCommitMessage
 from pyspark.sql.types import StructType
 
 from forebay.client.store.target import PublishTarget
@@ -15,7 +15,6 @@ from forebay_spark.connector.options import SourceOptions, parse_flag
 from forebay_spark.connector.publishing import BatchPublisher
 from forebay_spark.connector.rows import check_columns, encode_rows, row_ranks
 from forebay_spark.connector.spool import MessageSpool
-from forebay_spark.connector.versions import DataSourceStreamArrowWriter
 from forebay_spark.errors import OptionError
 
 WRITE_OPTIONS = ("address", "exchange", "queue", "preserveOrder")

@@ -1,6 +1,6 @@
 """Checks a table with delta-spark as its reader and its owner.
 
-It needs PySpark 4.0, Java 17 or 21, and Maven Central. `make test-delta-spark` runs it. With RECORD_TABLES=1, it also
+It needs Maven Central. `make test-delta-spark` runs it. With RECORD_TABLES=1, it also
 stores the tables that delta-spark has changed, for the tests that run without it.
 """
 
@@ -29,7 +29,7 @@ from support.spark.tables import QueueTable
 from support.store.server import StoreServer
 
 SETTINGS = {
-    "spark.jars.packages": "io.delta:delta-spark_2.13:4.0.1",
+    "spark.jars.packages": "io.delta:delta-spark_4.3_2.13:4.5.0",
     "spark.sql.extensions": "io.delta.sql.DeltaSparkSessionExtension",
     "spark.sql.catalog.spark_catalog": "org.apache.spark.sql.delta.catalog.DeltaCatalog",
     "spark.databricks.delta.snapshotPartitions": "1",

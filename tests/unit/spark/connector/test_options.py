@@ -59,34 +59,14 @@ def test_a_malformed_address_or_tls_directory_is_reported(tmp_path):
         BatchReader({**STORE, "queues": "orders", "tls": str(tmp_path)}, SCHEMA).partitions()
 
 
-@pytest.mark.parametrize(
-    ("version", "options", "create", "batch", "problem"),
-    [
-        (
-            "4.1.4",
-            {"queues": "orders"},
-            lambda source: source.streamReader(SCHEMA),
-            lambda source: source.reader(SCHEMA),
-            r"needs Spark 4.2 or later, and this is 4.1.4.*spark.read",
-        ),
-        (
-            "4.0.1",
-            {"address": "orders"},
-            lambda source: source.streamWriter(SCHEMA, overwrite=False),
-            lambda source: source.writer(SCHEMA, overwrite=False),
-            "needs Spark 4.1.*foreachBatch",
-        ),
-    ],
-)
-def test_streaming_on_an_older_spark_is_refused_with_the_remedy(monkeypatch, version, options, create, batch, problem):
-    source = StoreSource(STORE | options)
-    monkeypatch.setattr(BatchWriter, "_check_store", lambda _: None)
-    monkeypatch.setattr("pyspark.__version__", version)
-    with pytest.raises(OptionError, match=problem):
-        create(source)
-    assert batch(source)
+def test_streaming_on_an_older_spark_is_refused_with_the_remedy(monkeypatch):
+    source = StoreSource(STORE | {"queues": "orders"})
+    monkeypatch.setattr("pyspark.__version__", "4.1.4")
+    with pytest.raises(OptionError, match=r"needs Spark 4.2 or later, and this is 4.1.4.*spark.read"):
+        source.streamReader(SCHEMA)
+    assert source.reader(SCHEMA)
     monkeypatch.setattr("pyspark.__version__", "4.2.0")
-    assert create(source)
+    assert source.streamReader(SCHEMA)
 
 
 def test_stream_reader_refuses_a_custom_schema():
