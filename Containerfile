@@ -1,10 +1,10 @@
 # The image of the operator and of all services, and that of the Spark jobs:
 #   docker build -f Containerfile --target service -t forebay .
 #   docker build -f Containerfile --target spark -t forebay-spark .
-# BASE is any image with glibc and Python 3.14 or later as `python3`; only the build stage needs its venv module.
-ARG BASE=docker.io/library/python:3.14-slim
+# BASE is any image with glibc and Python 3.15 or later as `python3`; only the build stage needs its venv module.
+ARG BASE=docker.io/library/python:3.15-slim
 # SPARK_BASE is laid out as Apache's images are. Its own Python is not used: theirs is the 3.10 of Ubuntu 22.04.
-ARG SPARK_BASE=docker.io/apache/spark:4.3.0-python3
+ARG SPARK_BASE=docker.io/apache/spark:4.3.0-java25
 # Its /bin/micromamba installs the Python of the Spark image.
 ARG MICROMAMBA=docker.io/mambaorg/micromamba:2
 
@@ -52,7 +52,7 @@ FROM ${MICROMAMBA} AS micromamba
 FROM ${SPARK_BASE} AS spark-build
 USER 0:0
 # The Python of BASE needs a newer glibc than Apache's images have; that of conda-forge does not.
-ARG SPARK_PYTHON=3.14
+ARG SPARK_PYTHON=3.15
 ARG CONDA_CHANNEL=conda-forge
 ARG CA_BUNDLE=/etc/ssl/certs/ca-certificates.crt
 COPY --from=micromamba /bin/micromamba /opt/micromamba

@@ -58,8 +58,7 @@ $(VENV)/.ready $(VENV)/.ready-demo $(VENV)/.ready-commands: pyproject.toml uv.lo
 	@touch $@
 
 NO_WHEEL := has no wheel for this Python and platform, so it is compiled. That takes minutes, and needs C and C++ compilers, \
-	the Python headers and, for some packages, Rust and OpenSSL. To use another Python, run make clean, and then \
-	make with PYTHON=python3.14.
+	the Python headers and, for some packages, Rust and OpenSSL.
 
 SELECTION = $(if $(AREA),--area='$(AREA)') $(ARGS)
 ALL_TESTS = $(BIN)/pytest --numprocesses $(ALL_WORKERS) $(SELECTION)
@@ -293,18 +292,22 @@ test-threads: venv ## Run the quick tests with a delay before each call in a thr
 	$(QUICK_TESTS) --delay-threads=0.02
 
 .PHONY: test-delta-spark
-test-delta-spark: venv ## Read and change an archive's table with delta-spark; needs Java 17 or 21, and Maven Central
-	$(BIN)/uv pip install --quiet --python $(BIN)/python --no-deps --target build/pyspark pyspark==4.0.1
-	PYTHONPATH="$(CURDIR)/build/pyspark:$(CURDIR)/tests" $(BIN)/python -m support.programs.applications.delta_spark
+test-delta-spark: venv ## Read and change an archive's table with delta-spark; needs Maven Central
+	PYTHONPATH="$(CURDIR)/tests" $(BIN)/python -m support.programs.applications.delta_spark
 
 .PHONY: conformance
 conformance: venv ## Run the test suites of AMQP clients against a Store (root); SUITES selects, BROKER=rabbitmq compares
 	cd tests && "$(abspath $(BIN))/python" -m conformance $(if $(BROKER),--broker $(BROKER)) $(ARGS) $(SUITES)
 
+# atheris has no build for Python 3.15, so it gets a copy of the source whose imports are not lazy.
 .PHONY: fuzz
 fuzz: venv ## Fuzz each parser with INPUTS inputs (default a million); TARGETS selects from tests/fuzz/targets.py
-	@$(SYNC) --quiet --extra dev --group fuzz
-	cd tests && ../$(BIN)/python -m fuzz $(or $(INPUTS),1000000) $(TARGETS)
+	@rm -rf build/fuzz-source && mkdir -p build/fuzz-source
+	@cp -r services/forebay $(VENV)/lib/*/site-packages/forebay-*.dist-info build/fuzz-source
+	@grep -rl --include='*.py' '^lazy ' build/fuzz-source | xargs sed -i 's/^lazy //'
+	@$(BIN)/uv export --quiet --frozen --no-hashes --no-emit-project --extra dev --output-file build/fuzz-source/requirements.txt
+	PYTHONPATH=build/fuzz-source:spark:tests $(BIN)/uv run --quiet --no-project --isolated --python 3.14 --with atheris \
+		--with-requirements build/fuzz-source/requirements.txt python -m fuzz $(or $(INPUTS),1000000) $(TARGETS)
 
 ##@ Images and releases
 
@@ -320,7 +323,8 @@ image-spark: ## Build the image of the Spark jobs SPARK_IMAGE, from SPARK_BASE i
 dist: venv ## Build the three wheels, and a chart that uses the images of REGISTRY, into build/dist
 	for project in . services spark; do $(BIN)/uv build --quiet --wheel --out-dir $(DIST) $$project || exit; done
 	copy=$$(mktemp -d) && trap 'rm -rf "$$copy"' EXIT && cp -r charts/forebay "$$copy" \
-		&& sed -i 's|localhost/forebay|$(IMAGE_PREFIX)/forebay|' "$$copy"/forebay/{values.yaml,README.md} \
+		&& for file in values.yaml README.md; do \
+			sed 's|localhost/forebay|$(IMAGE_PREFIX)/forebay|' charts/forebay/$$file > "$$copy/forebay/$$file" || exit; done \
 		&& $(HELM) package "$$copy/forebay" --destination $(DIST)
 
 # $(call build,NAME,BUILD ARGUMENTS) builds an image for all PLATFORMS, and $(call push,...) with the same arguments pushes it.

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, python, package, cluster, long]
+        part: [tests, package, cluster, long]
     uses: ./.github/workflows/debian.yaml
     with:
       command: .ci/run ${{ matrix.part }}

@@ -46,7 +46,7 @@ jobs:
       contents: write
       packages: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: actions/setup-python@v6
@@ -54,7 +54,7 @@ jobs:
           python-version-file: .python-version
       - uses: azure/setup-helm@v4
         with:
-          version: v3.19.0
+          version: v3.22.2
       - uses: docker/setup-qemu-action@v3
         with:
           platforms: arm64

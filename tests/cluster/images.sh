@@ -1,7 +1,7 @@
 #!/bin/bash
 # images.sh IMAGE SPARK_IMAGE: builds Forebay's images with buildah, for the test cluster.
 # No registry is used. The base images are stand-ins made from Debian, conda-forge and PyPI, with the versions of
-# Python and Spark that the Containerfile names.
+# Python, Spark and Java that the Containerfile names.
 set -euo pipefail
 HERE=$(cd "$(dirname "$0")" && pwd)
 . "$HERE/lib.sh"
@@ -9,6 +9,7 @@ need_root
 cd "$HERE/../.."
 python=$(sed -nE 's/^ARG BASE=.*:([0-9.]+).*/\1/p' Containerfile)
 spark=$(sed -nE 's/^ARG SPARK_BASE=.*:([0-9.]+).*/\1/p' Containerfile)
+java=$(sed -nE 's/^ARG SPARK_BASE=.*-java([0-9]+).*/\1/p' Containerfile)
 context=$(mktemp -d); trap 'rm -rf "$context"' EXIT
 
 has() { buildah inspect --type image "$1" >/dev/null 2>&1; }
@@ -47,9 +48,10 @@ if ! has "$micromamba"; then
 fi
 
 old_python=3.10 # that of Apache's image
-spark_base=localhost/forebay-base-spark:$spark-python$old_python
+spark_base=localhost/forebay-base-spark:$spark-java$java-python$old_python
 if ! has "$spark_base"; then
   conda_create "$context/old-python" --relocate-prefix /opt/old-python --always-copy "python=$old_python"
+  conda_create "$context/jdk" --relocate-prefix /opt/jdk --always-copy "openjdk=$java"
   "${UV:-uv}" pip install --quiet --no-deps --target "$context/site" "pyspark==$spark"
   mkdir "$context/spark"
   mv "$context"/site/pyspark/{bin,sbin,jars,python} "$context/spark/"

@@ -14,8 +14,9 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryFile
 
-from support.common.environment import CHECKOUT, FOREBAY
+from support.common.environment import CACHE, CHECKOUT, FOREBAY
 from support.common.eventually import eventually
+from support.common.prerequisites import missing
 from support.common.processes import Running
 from support.spark.jvm import JAVA_OPTIONS
 
@@ -37,6 +38,15 @@ def warnings_in(log: str) -> list[str]:
 
 def project(directory: Path) -> dict:
     return tomllib.loads((directory / "pyproject.toml").read_text())["project"]
+
+
+def oldest_python() -> Path:
+    """Return the oldest Python that forebay-client and forebay-spark support."""
+    version = project(CHECKOUT / "services")["requires-python"].removeprefix(">=")
+    python = CACHE / f"python-{version}" / "bin" / "python"
+    if not python.exists():
+        missing(f"needs Python {version}: tests/support/peers/scripts/install-oldest-python.sh")
+    return python
 
 
 class Shell:

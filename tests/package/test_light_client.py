@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from compat.released_code import extract
-from package.shell import PROGRAMS, PYTEST, Shell, project
+from package.shell import PROGRAMS, PYTEST, Shell, oldest_python, project
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 from support.common.releases import LAST_RELEASE
@@ -64,6 +64,8 @@ def test_pip_installs_the_client_package_from_a_git_url(tmp_path):
 @pytest.mark.parametrize("versions", ["minimum", "newest"])
 def test_client_package_works_with_its_minimum_and_newest_dependencies(shell, client_wheel, articles, versions):
     minimums = dict(each.split(">=") for each in project(PROJECT)["dependencies"]) if versions == "minimum" else {}
+    if versions == "minimum":
+        shell(f"uv venv --clear --python {oldest_python()} venv")
     shell(f"uv pip install {client_wheel} {' '.join(map('=='.join, minimums.items()))}")
     assert minimums.items() <= shell.packages().items()
     assert shell.packages().keys() <= PACKAGES

@@ -16,6 +16,7 @@ npm ci --prefix support/peers/npm --ignore-scripts --no-audit --no-fund --loglev
 cluster/binaries.sh
 support/peers/scripts/install-rabbitmq.sh
 support/peers/scripts/install-redis.sh
+support/peers/scripts/install-oldest-python.sh
 support/peers/scripts/install-seaweedfs.sh
 support/peers/scripts/install-azurite.sh
 support/peers/scripts/install-actionlint.sh
