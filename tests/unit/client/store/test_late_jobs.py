@@ -2,13 +2,13 @@
 
 import asyncio
 import threading
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from time import monotonic
 from types import SimpleNamespace
 
 import pytest
 
-from forebay.client.errors import ClientError
+from forebay.client.errors import ClientError, SettledError
 from forebay.client.store import worker as worker_module
 from forebay.client.store.delivery import SettlementBuffer
 from forebay.client.store.jobs import JobTracker
@@ -88,6 +88,15 @@ async def test_thread_is_abandoned_and_its_result_is_ignored(release):
     async with Worker(consumer, handle, 1, None) as worker:
         await eventually(lambda: lost and not worker._late)
     assert (consumer.settled, lost) == (["late", "ack"], [True])
+
+
+async def test_job_that_has_timed_out_cannot_be_acknowledged():
+    async with Jobs(b"hang") as consumer, aclosing(aiter(consumer)) as jobs:
+        job = await anext(jobs)
+        job._time_out()
+        with pytest.raises(SettledError):
+            job.ack()
+    assert consumer.settled == ["late"]
 
 
 async def test_stop_does_not_wait_for_a_thread_that_never_ends(release):
