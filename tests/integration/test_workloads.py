@@ -21,10 +21,19 @@ from support.workload.system.resends import Resends
 
 SYSTEM_SEEDS = (1, 7, 12, 15, 28)
 """Together they have every feature and action that needs no JVM. The rollout includes a handover."""
-FAILED_SEEDS = (15, 95)
-"""Seeds that have failed before, which every run of CI repeats."""
-CONDUIT_SEEDS = (17, 42, 61, 86, 2, 9, 69)
-"""Every run of CI has the first, and the next three, which have failed before."""
+FAILED_SEEDS = (15,)
+"""Seeds whose failure has no test of its own, which every run of CI repeats. Seed 15 once timed out under load."""
+FIXED_SEEDS = (
+    95,  # test_abort_of_a_handler_that_cannot_be_sent_is_no_error
+)
+"""Seeds that found a fault. They are long, because the named test covers it."""
+CONDUIT_SEEDS = (17, 2, 9, 69)
+"""Every run of CI has the first."""
+FIXED_CONDUIT_SEEDS = (
+    42,  # test_stub_behind_a_slow_link_gets_its_whole_queue
+    61,  # test_publish_stream_that_begins_during_a_shutdown_is_unavailable
+    86,  # the same test
+)
 REDIS_SEEDS = (13, 3, 6, 7)
 """Together they have every operation. Every run of CI has the first."""
 
@@ -67,7 +76,7 @@ def test_the_seeds_of_a_spill_cover_every_redis_operation():
 
 
 @pytest.mark.timeout(600)
-@pytest.mark.parametrize("seed", long_except(CONDUIT_SEEDS[:4], CONDUIT_SEEDS, "a further seed"))
+@pytest.mark.parametrize("seed", long_except(CONDUIT_SEEDS[:1], CONDUIT_SEEDS + FIXED_CONDUIT_SEEDS, "a further seed"))
 def test_conduit_applications_handle_or_count_every_confirmed_sample(seed):
     run_workload("support.workload.conduit_apps", seed, 1)
 
@@ -107,7 +116,9 @@ def test_conduit_ledger_accepts_a_count_only_at_its_own_gap():
 
 
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("seed", long_except(FAILED_SEEDS, sorted({*SYSTEM_SEEDS, *FAILED_SEEDS}), "a further seed"))
+@pytest.mark.parametrize(
+    "seed", long_except(FAILED_SEEDS, sorted({*SYSTEM_SEEDS, *FAILED_SEEDS, *FIXED_SEEDS}), "a further seed")
+)
 def test_an_installation_accounts_for_every_message_while_it_is_administered(seed):
     run_workload("support.workload.system", seed, 1)
 

@@ -17,8 +17,17 @@ from support.suite.cases import long_except
 
 SEEDS = (13, 19, 22, 25, 28)
 """A second tenant, a full volume with retries, slow syncs with large messages, a mirror, and a kill with fan-out."""
-FAILED_SEEDS = (13, 34, 50)
-"""Seeds that have failed before, which every run of CI repeats."""
+FAILED_SEEDS = (13, 34)
+"""Seeds whose failure has no test of its own, which every run of CI repeats.
+
+Seed 13 once stalled under load. Seed 34 exceeds the smallest memory limit if the idle program grows.
+"""
+FIXED_SEEDS = (
+    # test_failed_call_frees_its_data_without_a_garbage_collection
+    # test_mirror_takes_the_response_for_a_client_that_has_left
+    50,
+)
+"""Seeds that found a fault. They are long, because the named tests cover it."""
 
 
 def test_workload_plan_is_deterministic_for_a_seed():
@@ -27,7 +36,9 @@ def test_workload_plan_is_deterministic_for_a_seed():
 
 
 @pytest.mark.external
-@pytest.mark.parametrize("seed", long_except(FAILED_SEEDS, sorted({*SEEDS, *FAILED_SEEDS}), "a further seed"))
+@pytest.mark.parametrize(
+    "seed", long_except(FAILED_SEEDS, sorted({*SEEDS, *FAILED_SEEDS, *FIXED_SEEDS}), "a further seed")
+)
 def test_a_store_stays_within_its_limits_and_recovers(seed):
     if os.geteuid():
         missing("mounting a tmpfs needs root")
