@@ -150,6 +150,7 @@ def test_compaction_skips_an_owner_without_closed_segments(spark, client, valkey
     assert run(spark, valkey).values["owners"] == 0
 
 
+@pytest.mark.long("a larger case of the two tests with the reference model")
 def test_compaction_deduplicates_one_huge_owner_and_many_small_ones(spark, client, valkey) -> None:
     huge, small = numbered(0, 4000, repeats=2), numbered(5000, 5, repeats=2)
     fill(client, "huge", {Kind.BACKLOG: [huge[:5000], huge[5000:]]})
@@ -175,6 +176,7 @@ def test_compaction_fills_output_streams_to_the_rotation_size(spark, client, val
     assert len(sizes) == 2
 
 
+@pytest.mark.long("two further runs of the job")
 def test_second_compaction_leaves_the_streams_unchanged(spark, client, valkey) -> None:
     fill(client, "peer", {Kind.BACKLOG: [numbered(0, 10, repeats=2)]})
     run(spark, valkey)
