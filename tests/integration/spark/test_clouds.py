@@ -420,6 +420,7 @@ def test_connector_of_the_user_still_serves_a_parquet_archive(spark, table, conn
     assert run_job(spark, "replay", *replay).values["rows"] == 1
 
 
+@pytest.mark.long("a further format for the user's connector")
 def test_connector_of_the_user_reads_the_rows_of_a_table(spark, table, connected_bucket, tmp_path):
     root = connected_bucket / "lake"
     table.publish({"id": 1})
