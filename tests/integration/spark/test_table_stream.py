@@ -501,6 +501,7 @@ def test_table_on_s3_is_read_without_hadoop(store, bucket, start):
     assert start(bucket, maxRowsPerTrigger=2, **store.options).batches() == [[0, 1], [2]]
 
 
+@pytest.mark.long("a further case of a query on S3")
 def test_running_query_continues_on_s3_once_the_log_is_cleaned(store, bucket, start, monkeypatch):
     table = QueueTable(store, bucket)
     add(table, 0)
