@@ -25,7 +25,7 @@ from support.common.yaml_text import load_yaml_documents
 from support.peers import seaweedfs
 from support.spark.archives import table_rows
 
-pytestmark = [pytest.mark.long("the upgrade of each part has a test of its own"), pytest.mark.external]
+pytestmark = pytest.mark.long("the upgrade of each part has a test of its own")
 
 LISTENERS = {
     "Store": ["grpc", "health"],
@@ -187,7 +187,7 @@ def check_waiting_messages(host: Host) -> None:
     assert host.run(f"mosquitto_sub {MQTT} -t state/oven -C 1 -W 60") == "on\n"
 
     write_shortest_manifests(host.directory, port=EAST_NNTP_PORT)
-    host.run("forebay apply -f site")
+    host.run("forebay apply -f site && forebay outfeed resume east")
     for address in "127.0.0.1:7119", OUTFEED:
         command = f"forebay outfeed peers --address {address}"
         until(lambda command=command: host.json(command)[0]["counters"]["accepted"] == ARTICLES)
