@@ -189,6 +189,16 @@ def test_large_stores_keep_their_capacities_with_a_program_of_100_mib(monkeypatc
     assert MemoryShares.of(spec) == documented
 
 
+def test_larger_program_leaves_the_same_room_for_ids_and_mqtt_state(monkeypatch):
+    spec = StoreSpec.model_validate({"memory": {"limit": "256MiB"}})
+    before = MemoryShares.of(spec)
+    monkeypatch.setattr(memory, "_program_bytes", 90 * MIB)
+    after = MemoryShares.of(spec)
+    assert after.budget < before.budget
+    assert after.publishers == before.publishers
+    assert after.budget / after.mqtt_weight == pytest.approx(before.budget / before.mqtt_weight)
+
+
 async def test_traffic_gives_way_to_a_full_budget_and_returns(store):
     async with store.running():
         hub = store.service._serving.hub

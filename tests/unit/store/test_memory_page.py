@@ -20,11 +20,11 @@ def test_memory_table_is_up_to_date(generator):
 
 
 def test_memory_table_has_every_share(generator):
-    limits = {field.name for field in fields(MemoryShares)} - {"check_after", "budget", "mqtt_weight"}
+    limits = {field.name for field in fields(MemoryShares)} - {"check_after", "budget", "shortfall", "mqtt_weight"}
     assert {field for field, _, _ in generator.SHARES} == limits
 
 
 def test_memory_table_shows_sizes_and_counts_for_each_limit(generator):
     page = generator.page()
     assert "| One message or AMQP transaction | 16 MiB | 80 MiB | 336 MiB |" in page
-    assert "| Used only for gRPC streams | 3,280 | 16,400 | 68,900 |" in page
+    assert "| Used only for gRPC streams | 2,940 | 16,400 | 68,900 |" in page

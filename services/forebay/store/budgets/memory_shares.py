@@ -10,6 +10,9 @@ budget, the shares that can shrink without losing data do so:
 
 The share for deduplication never shrinks, because forgetting an ID would let a duplicate in. Its memory counts against
 the budget, so other state is refused instead.
+
+The measured size of the program reduces what a Store admits, but not what it keeps. The points at which it forgets IDs
+and trims MQTT backlogs follow from the limit alone, so a restart or a failover to a larger program drops nothing.
 """
 
 from dataclasses import dataclass, replace
@@ -69,30 +72,34 @@ class MemoryShares:
     """Growth in the queues' memory use, in bytes, after which the Store checks its memory again."""
     budget: int
     """Bytes for all state that cannot be paged out; see `MemoryBudget`."""
+    shortfall: int
+    """Bytes by which `budget` is smaller than it would be with the smallest program."""
     mqtt_weight: float
     """The factor by which the bytes of MQTT state are multiplied when they are charged to the memory budget.
 
-    It is above 1 if the Store's memory limit is below 1 GiB.
+    It is chosen so that the MQTT state that fills the budget depends only on the Store's memory limit. Below 1 GiB,
+    that state is smaller than the budget.
     """
 
     @classmethod
     def of(cls, spec: StoreSpec) -> MemoryShares:
         """Compute the memory limit of each use, such as caching and deliveries, from a Store's spec."""
         space, watermark = headroom(spec.memory.limit), spec.memory.high_watermark
-        budget, below_pressure = int(space * BUDGET_SHARE), round(space * HIGH)
-        mqtt = max(space // 4, min(budget, below_pressure - MQTT_WORKING_BYTES))
-        budget = min(budget, below_pressure - WORKING_BYTES)
+        nominal = nominal_headroom(spec.memory.limit)
+        budget = _budget(space, WORKING_BYTES)
+        mqtt = max(nominal // 4, _budget(nominal, MQTT_WORKING_BYTES))
         return cls(
             messages=int(spec.memory.limit * watermark),
             cache=int(space * watermark / 2),
             held=int(space * min(0.1, watermark / 2)),
-            publishers=space // 10,
+            publishers=nominal // 10,
             unsaved=spec.memory.limit // UNSAVED_MEMORY_DIVISOR,
             intake=space // 16,
             deliveries=space // 32,
-            largest_message=nominal_headroom(spec.memory.limit) // MESSAGE_COPIES,
+            largest_message=nominal // MESSAGE_COPIES,
             check_after=min(space // 64, MAX_CHECK_BYTES),
             budget=budget,
+            shortfall=_budget(nominal, WORKING_BYTES) - budget,
             mqtt_weight=budget / mqtt,
         )
 
@@ -118,3 +125,8 @@ class MemoryShares:
             intake=reduced(self.intake, self.intake * scale),
             held=reduced(self.held, held + free) if is_near_alarm else self.held,
         )
+
+
+def _budget(space: int, working: int) -> int:
+    """Return the bytes of state that fit in `space`, and leave `working` bytes before memory pressure begins."""
+    return min(int(space * BUDGET_SHARE), round(space * HIGH) - working)

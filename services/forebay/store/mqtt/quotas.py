@@ -7,6 +7,7 @@ A virtual host's backlogs are the undelivered messages of its sessions. These ru
 - Backlogs may grow while there is room in the Store's memory budget, or in the memory reserved for their host.
 - In computing that room, the memory used by anything other than MQTT is ignored, up to `OVERDRAFT_SHARE` of the budget.
   Release 0.5.0 did not count that memory, and the backlogs that it stored must not be trimmed when they are opened.
+  The part of the budget that a large program takes away is ignored too, so that the program's size trims no backlog.
 - When there is no room, the backlogs are full. Their oldest messages are then dropped if the settings allow it.
 - Small backlogs are an exception: they keep their messages even if something else has used up the memory. They only
   stop growing when memory use reaches `CEILING` times the budget.
@@ -171,7 +172,7 @@ class MqttQuotas:
     def _allowed_overdraft(self, wanted: float) -> float:
         """Return by how many bytes undelivered MQTT messages may exceed the memory budget, at most `wanted`."""
         memory = self._memory
-        limit = memory.size * OVERDRAFT_SHARE
+        limit = memory.size * OVERDRAFT_SHARE + memory.shares().shortfall
         if wanted > limit and self._trims_backlogs():
             # They borrow the unused reserves, and are trimmed when the owner of one needs it.
             limit += sum(memory.unused_reserves(memory.kinds).values())

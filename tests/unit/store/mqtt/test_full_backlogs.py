@@ -6,8 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from forebay.api.v1alpha1 import BacklogOverflow
+from forebay.api.v1alpha1 import BacklogOverflow, StoreSpec
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.mqtt.backlogs.offline_backlogs import OfflineBacklogs
 from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.packets import DISCONNECT, PUBACK, PUBREL, RETAIN
@@ -143,6 +144,26 @@ async def test_backlog_keeps_its_room_beside_uses_other_than_mqtt(core, overflow
     memory.other_uses = [lambda: int(size * other_share)]
     assert [await trim(core), await trim(core)] == [0, 0]
     assert bool(core.mqtt.space.full) == (other_share > 1)
+
+
+@pytest.mark.parametrize("program_mib", [0, 90, 150])
+@pytest.mark.parametrize(("mqtt_share", "other_share"), [(0.94, 0), (0.44, 0.6)])
+async def test_larger_program_trims_no_backlog_that_fitted(core, monkeypatch, program_mib, mqtt_share, other_share):
+    configure(core, backlog_overflow=TRIM)
+    (await subscriber(core, name="oven", pattern="commands")).send(DISCONNECT)
+    await publish(core, "commands", *bodies(300))
+    await trim(core)
+    spec = StoreSpec.model_validate({"memory": {"limit": "256MiB"}})
+    before = MemoryShares.of(spec)
+    monkeypatch.setattr("forebay.runtime.memory._program_bytes", program_mib << 20)
+    after = MemoryShares.of(spec)
+    memory = core.broker.memory
+    memory.kinds = list(core.mqtt.context.quotas.kinds)
+    # Both budgets are scaled down, so that these few messages nearly fill the former one.
+    scale = sum(kind.total_cost for kind in memory.kinds) * before.mqtt_weight / mqtt_share / before.budget
+    memory.shares = lambda: replace(after, budget=int(after.budget * scale), shortfall=int(after.shortfall * scale))
+    memory.other_uses = [lambda: int(before.budget * scale * other_share)]
+    assert await trim(core) == 0
 
 
 async def test_few_commands_survive_when_other_state_overdraws_the_memory(core):
