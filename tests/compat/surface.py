@@ -3,7 +3,6 @@
 import dis
 import inspect
 import re
-from annotationlib import Format
 from argparse import SUPPRESS, ArgumentParser
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -103,7 +102,7 @@ def _parameters(value) -> str:
             return ""
     elif not (inspect.isfunction(value) or inspect.ismethod(value)):
         return ""
-    signature = inspect.signature(value, annotation_format=Format.FORWARDREF)
+    signature = inspect.signature(value)
     parameters = [each for each in signature.parameters.values() if each.name != "self"]
     words = []
     for index, each in enumerate(parameters):

@@ -7,7 +7,7 @@ from forebay.client.service_client import ServiceClient
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceStub
 
-if TYPE_CHECKING:
+if TYPE_CHECKING:  # In public signatures it is quoted, because `inspect.signature` evaluates them.
     from forebay.runtime.config.document import ConfigDocument
 
 TIMEOUT = 60.0
@@ -26,7 +26,7 @@ class ConfigClient(ServiceClient):
         with service_errors(self._channel):
             return await self._stub().GetStatus(pb.GetStatusRequest(), timeout=TIMEOUT)
 
-    async def apply(self, document: ConfigDocument, *, merge: bool = False) -> pb.ApplyResponse:
+    async def apply(self, document: "ConfigDocument", *, merge: bool = False) -> pb.ApplyResponse:  # noqa: UP037
         """Apply a configuration document.
 
         Args:
@@ -43,7 +43,7 @@ class ConfigClient(ServiceClient):
         with service_errors(self._channel):
             return await self._stub().Apply(request, timeout=TIMEOUT)
 
-    async def plan(self, document: ConfigDocument, *, merge: bool = False) -> pb.PlanResponse:
+    async def plan(self, document: "ConfigDocument", *, merge: bool = False) -> pb.PlanResponse:  # noqa: UP037
         """Return the changes that `apply` would make, without making them.
 
         Args:

@@ -141,32 +141,33 @@ class TemporaryServices:
         return directory
 
     # The clients are imported late, because importing them registers hooks for the end of the program.
+    # The quotes let `inspect.signature` work without them.
 
-    def store(self, name: str | None = None) -> SyncStore:
+    def store(self, name: str | None = None) -> "SyncStore":  # noqa: UP037
         """Return a new blocking client of a Store."""
         from forebay.client.sync import SyncStore
 
         return self._clients.enter_context(SyncStore(self.address_of("Store", name)))
 
-    def outfeed(self, name: str | None = None) -> SyncOutfeedClient:
+    def outfeed(self, name: str | None = None) -> "SyncOutfeedClient":  # noqa: UP037
         """Return a new blocking client of an Outfeed."""
         from forebay.client.sync import SyncOutfeedClient
 
         return self._clients.enter_context(SyncOutfeedClient(self.address_of("Outfeed", name)))
 
-    def announcer(self, name: str | None = None) -> SyncAnnouncerClient:
+    def announcer(self, name: str | None = None) -> "SyncAnnouncerClient":  # noqa: UP037
         """Return a new blocking client of an Announcer."""
         from forebay.client.sync import SyncAnnouncerClient
 
         return self._clients.enter_context(SyncAnnouncerClient(self.address_of("Announcer", name)))
 
-    def router(self, name: str | None = None) -> SyncProcess:
+    def router(self, name: str | None = None) -> "SyncProcess":  # noqa: UP037
         """Return a new `SyncProcess`, the blocking client of a Router."""
         from forebay.client.sync import SyncProcess
 
         return self._clients.enter_context(SyncProcess(self.address_of("Router", name), "test"))
 
-    def conduit(self, name: str | None = None) -> SyncConduitClient:
+    def conduit(self, name: str | None = None) -> "SyncConduitClient":  # noqa: UP037
         """Return a new blocking client of a ConduitNode."""
         from forebay.client.sync import SyncConduitClient
 

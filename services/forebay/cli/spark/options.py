@@ -14,6 +14,7 @@ import typer
 from forebay.api.jobs.spark_options import COMMON_OPTIONS, JOB_OPTIONS, Kind, Option
 from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_STORE, local_store
+lazy from forebay.hosting.spark_program import format_options
 
 Command = Callable[..., None]
 _TYPES: dict[Kind, type] = {Kind.FLAG: bool, Kind.INTEGER: int, Kind.COUNT: int, Kind.RATE: float}
@@ -66,8 +67,6 @@ def _parameter(name: str, option: Option) -> inspect.Parameter:
 
 
 def _arguments(values: Mapping[Option, object]) -> list[str]:
-    from forebay.hosting.spark_program import format_options
-
     for option, value in values.items():
         if not option.may_be_empty and "" in (value if isinstance(value, list) else [value]):
             raise InputError(f"{option.flag} is empty", "Specify a value, or omit the option.")

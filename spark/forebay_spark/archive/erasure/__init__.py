@@ -20,7 +20,7 @@ def delete_rows(
     table: str | Location,
     condition: str,
     *,
-    spark: SparkSession | None = None,
+    spark: "SparkSession | None" = None,  # noqa: UP037 - `inspect.signature` would evaluate it
     dry_run: bool = False,
     force: bool = False,
 ) -> int:
