@@ -196,7 +196,6 @@ def s3(tmp_path_factory):
 
 
 @pytest.mark.slow
-@pytest.mark.external
 @first_and_last(broker.BROKER_RELEASES)
 async def test_scheduled_backup_is_found_in_its_bucket_and_gets_a_successor(release, upgraded, s3, tmp_path):
     location = f"s3://readiness/{release}"

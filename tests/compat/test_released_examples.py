@@ -61,7 +61,6 @@ def test_worker_example_passes_its_own_tests(tree):
     run(tree / "examples/worker", sys.executable, "-m", "pytest")
 
 
-@pytest.mark.external
 def test_pipeline_demo_reconciles_its_counts(tree):
     if os.geteuid():
         missing("the demo uses fixed ports, and a network namespace needs root")
@@ -70,7 +69,6 @@ def test_pipeline_demo_reconciles_its_counts(tree):
 
 
 @pytest.mark.long("the further examples")
-@pytest.mark.external
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("file", EXAMPLE_TESTS)
 def test_example_passes_the_tests_of_its_successor(tree, file):
@@ -85,7 +83,6 @@ def tutorials(docs):
 
 
 @pytest.mark.long("the further tutorials")
-@pytest.mark.external
 @pytest.mark.timeout(3600)
 def test_tutorials_that_have_changed_since_the_release_work_as_they_were_released(tmp_path, tmp_path_factory):
     current = tutorials(DOCS)

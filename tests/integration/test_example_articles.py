@@ -4,7 +4,7 @@ from support.outfeed.articles import without_path
 from support.outfeed.examples import example_articles
 from support.outfeed.nntp import NntpSender
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 
 async def test_innd_accepts_every_example_article_and_stores_it_unchanged(inn):

@@ -19,6 +19,7 @@ from support.workload.system.archive import ArchiveWithoutJvm
 from support.workload.system.ordering import OrderingKeys
 from support.workload.system.resends import Resends
 
+pytestmark = pytest.mark.slow
 SYSTEM_SEEDS = (1, 7, 12, 15, 28)
 """Together they have every feature and action that needs no JVM. The rollout includes a handover."""
 FAILED_SEEDS = (15,)
@@ -46,7 +47,6 @@ def run_workload(module, *arguments):
     assert result.returncode == 0, result.stdout + result.stderr[-4000:]
 
 
-@pytest.mark.external
 @pytest.mark.parametrize("service", ["announcer", "conduit", "outfeed", "router"])
 def test_a_service_with_default_settings_works_through_bursts_and_faults(service):
     if os.geteuid():
@@ -54,7 +54,6 @@ def test_a_service_with_default_settings_works_through_bursts_and_faults(service
     run_workload("support.workload", service)
 
 
-@pytest.mark.external
 @pytest.mark.long("failovers in real time")
 @pytest.mark.parametrize("service", ["announcer", "conduit", "outfeed", "router"])
 def test_a_service_loses_nothing_in_planned_failovers_of_its_spill(service):
@@ -86,7 +85,6 @@ def test_router_subscribers_get_no_acknowledged_work_again_after_a_crash(seed):
     run_workload("support.workload.router_subscribers", seed, 1)
 
 
-@pytest.mark.external
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("seed", long_except((0,), (0, 1, 2, 3), "a further seed"))
 def test_conduit_serves_healthy_receivers_while_devices_and_gateways_crash(seed):

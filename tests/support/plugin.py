@@ -26,11 +26,9 @@ pytest_plugins = [
     for name in (
         "isolation",
         "selection",
-        "quick_cases",
         "runner_overhead",
         "file_times",
         "scheduling",
-        "continuation",
         "completeness",
         "early_failures",
         "process_state",

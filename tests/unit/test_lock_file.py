@@ -56,14 +56,13 @@ def has_wheel(package, tags):
     return any(parse_tag("-".join(name.split("-")[-3:])) & tags for name in names)
 
 
-@pytest.mark.slow_except("14-Linux-aarch64")
+@pytest.mark.quick("15-Linux-aarch64")
 @pytest.mark.parametrize(("system", "machine"), PLATFORMS)
 @pytest.mark.parametrize("minor", MINORS)
 def test_only_the_documented_packages_are_built_from_source(minor, system, machine):
     documented = {
         "pyspark": True,  # It needs no compiler.
         "cryptography": (system, machine) == ("Darwin", "x86_64"),
-        "pandas": minor == 15,
     }
     packages = installed([{"name": "forebay", "extra": ["dev"]}], minor, system, machine)
     tags = usable_tags(minor, system, machine)
@@ -78,5 +77,8 @@ def test_dev_extra_includes_what_the_demo_needs():
     assert demo.keys() < installed([{"name": "forebay", "extra": ["dev"]}], *environment).keys()
 
 
-def test_ci_runs_the_newest_supported_python():
-    assert f"python=3.{MINORS[-1]}" in (CHECKOUT / ".ci/run").read_text()
+def test_ci_and_both_images_run_the_newest_supported_python():
+    newest = f"3.{MINORS[-1]}"
+    assert (CHECKOUT / ".python-version").read_text().strip() == newest
+    assert f"python:{newest}-slim" in (CHECKOUT / "Containerfile").read_text()
+    assert f"SPARK_PYTHON={newest}" in (CHECKOUT / "Containerfile").read_text()

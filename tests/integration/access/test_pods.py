@@ -17,8 +17,6 @@ from support.common.harness import NAMESPACE
 from support.router.server import RouterServer
 from support.router.threads import Inbox
 
-pytestmark = pytest.mark.quick
-
 SERVER_NAME = f"main-router.{NAMESPACE}.svc"
 TILL, PLUGIN = (f"{name}.{NAMESPACE}.client.forebay" for name in ("till", "kubectl"))
 ACCESS = [{"principal": "@forebay"}, {"principal": "@clients", "methods": ["role/sender"]}]

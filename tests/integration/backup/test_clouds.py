@@ -15,7 +15,7 @@ from support.backup.round_trip import take_all
 from support.common.commands import run_command
 from support.store.server import IDENTITY
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 
 def test_archive_of_several_parts_is_verified_reserved_and_pruned(cloud):

@@ -25,7 +25,7 @@ from support.peers import seaweedfs
 from support.peers.s3_proxy import Request, error, send, serving, with_object_lock
 from support.store.server import IDENTITY
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")

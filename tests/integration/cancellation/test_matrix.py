@@ -10,6 +10,7 @@ from integration.cancellation.matrix import MODES, check_rows
 from integration.cancellation.rows import announcer, conduit, node, outfeed, router, store, temporary_store
 from support.peers.valkey import run_valkey
 
+pytestmark = pytest.mark.slow
 TABLES = {
     each.__name__.rpartition(".")[2]: each
     for each in (announcer, conduit, node, outfeed, router, store, temporary_store)
@@ -68,7 +69,6 @@ async def test_cancelled_common_call_leaves_nothing_behind(tmp_path, client):
 
 
 @pytest.mark.long("the other calls, and the other moments")
-@pytest.mark.external
 @pytest.mark.parametrize("mode", MODES)
 @pytest.mark.parametrize("client", TABLES)
 async def test_cancelled_call_leaves_nothing_behind(tmp_path, client, mode):

@@ -15,8 +15,6 @@ from integration.cancellation.rows import router, store
 from integration.cancellation.rows.store import message
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 
 class Shop:
     """A worker's block in an anyio scope, with one job that runs until the test ends it."""

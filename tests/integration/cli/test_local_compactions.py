@@ -80,7 +80,6 @@ async def test_all_four_services_report_a_filling_spill_and_stay_healthy(tmp_pat
     assert "largest backlogs: peer dead" in dict(warnings)["hub"]
 
 
-@pytest.mark.external
 async def test_threshold_ends_the_warning_and_drops_nothing(tmp_path):
     async with filling_spill(tmp_path, packing("50MB", limits={"maxSize": "4KB"})) as (group, has_all_articles):
         compactions = LocalCompactions(group)

@@ -15,8 +15,6 @@ from forebay.testing import TemporaryServices
 from support.common.local_group import grpc_address, manifest, run_group, write_manifests
 from support.common.ports import free_port
 
-pytestmark = pytest.mark.quick
-
 SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "app"}, "stringData": {"password": "boat-hook"}}
 
 

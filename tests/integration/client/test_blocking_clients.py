@@ -30,8 +30,6 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.outfeed.articles import compose_article
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture(scope="module")
 def services():

@@ -13,7 +13,7 @@ from support.common.eventually import eventually
 from support.peers.fake_ingress import run_fake_ingress
 from support.peers.reverse_proxies import INGRESSES
 
-pytestmark = [pytest.mark.slow, pytest.mark.external]
+pytestmark = pytest.mark.slow
 
 LIMIT_SECONDS = 2
 DEFAULT_SECONDS = {"traefik": 60, "envoy": 15}

@@ -16,8 +16,6 @@ from support.common.eventually import eventually
 from support.router.server import RouterServer
 from unit.client.conduitservice.fake_node import FakeNode
 
-pytestmark = pytest.mark.quick
-
 
 def in_lambda(function):
     return lambda *arguments: function(*arguments)

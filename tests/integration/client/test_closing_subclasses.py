@@ -12,8 +12,6 @@ from forebay.common.ending import hand_over
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 
 def stored(broker):
     return [each.message.body for each in broker.get("jobs", 10)]

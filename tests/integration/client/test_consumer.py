@@ -12,6 +12,7 @@ from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
 QUICK = ConsumeSettings(backoff=BackoffSettings(0.01, 0.05), retry_timeout=20)
 
 

@@ -12,8 +12,6 @@ from support.client.scripted_conduit import SHUTDOWN_ERROR
 from support.common.eventually import eventually
 from unit.client.conduitservice.fake_node import FakeNode
 
-pytestmark = pytest.mark.quick
-
 
 async def test_worker_ends_with_its_error(shared_store):
     async with Store.connect(shared_store.address) as store:

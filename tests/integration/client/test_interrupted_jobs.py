@@ -21,6 +21,8 @@ from support.common.ports import free_port
 from support.store.long_reservations import LongReservationServer
 from support.store.pods import StorePods
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def stack():
@@ -171,7 +173,6 @@ async def test_thread_that_gives_up_on_a_lost_message_does_not_acknowledge_it(di
     assert len(jobs) == 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["plain", "async"])
 async def test_each_of_1000_jobs_of_mixed_length_runs_once_although_the_stream_keeps_breaking(
     direct, proxy, proxied, kind
@@ -199,7 +200,6 @@ async def test_each_of_1000_jobs_of_mixed_length_runs_once_although_the_stream_k
     assert cuts > 3
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.usefixtures("lost_at_once")
 async def test_job_outlasts_a_restart_of_the_store(server, direct, end):
@@ -216,7 +216,6 @@ async def test_job_outlasts_a_restart_of_the_store(server, direct, end):
     assert len(handler.jobs) == 3
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("lost_at_once")
 async def test_job_outlasts_a_failover(tmp_path, stack):
     pods, handler = StorePods(tmp_path), LongJobs()
@@ -239,7 +238,6 @@ async def test_job_outlasts_a_failover(tmp_path, stack):
     assert len(handler.jobs) == 3
 
 
-@pytest.mark.slow
 async def test_message_at_the_same_position_of_a_recreated_queue_runs(server, direct):
     handler = LongJobs()
     await fill(direct, 1)
@@ -320,7 +318,6 @@ async def test_stopping_worker_settles_a_job_that_ends_during_an_outage(direct, 
     assert not await remaining(direct)
 
 
-@pytest.mark.slow
 async def test_worker_that_ends_during_an_outage_counts_its_unreported_results(direct, proxy, proxied, caplog):
     handler = LongJobs()
     await fill(direct, 3)

@@ -15,6 +15,7 @@ from integration.client.scripted_store import ScriptedStore, serving
 from support.common.forwarder import forwarder
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
 QUICK = PublishSettings(backoff=BackoffSettings(0.01, 0.05))
 MAX_SIZE = 4096
 

@@ -19,6 +19,7 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.commands import run_command
 from support.common.forwarder import forwarder
 
+pytestmark = pytest.mark.slow
 AUTHORITY = CertificateAuthority()
 
 

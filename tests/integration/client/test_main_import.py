@@ -12,6 +12,7 @@ from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import Process
 
+pytestmark = pytest.mark.slow
 NOWHERE = "unix:/nonexistent"
 PROGRAM = """
 import asyncio, multiprocessing, os, signal, sys
@@ -55,7 +56,6 @@ asyncio.run(main())
 }
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("method", ["forkserver", "spawn"])
 @pytest.mark.parametrize("form", ENDINGS)
 def test_worker_with_a_process_pool_does_its_job_alone(broker, shared_store, tmp_path, form, method):

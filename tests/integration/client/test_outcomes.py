@@ -28,8 +28,6 @@ from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 
-pytestmark = pytest.mark.quick
-
 QUICK = PublishSettings(batch_messages=10, window_messages=50, backoff=BackoffSettings(0.01, 0.05), retry_timeout=60)
 
 

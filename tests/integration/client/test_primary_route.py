@@ -15,6 +15,7 @@ from support.common.eventually import eventually
 from support.common.forwarder import forwarder
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
 BACKOFF = BackoffSettings(0.01, 0.05)
 PUBLISH, CONSUME = (
     PublishSettings(backoff=BACKOFF, retry_timeout=20),

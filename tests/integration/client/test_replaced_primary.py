@@ -19,8 +19,6 @@ from support.common.eventually import eventually
 from support.common.link_model import Link
 from support.common.lossy_proxy import TcpProxy
 
-pytestmark = pytest.mark.quick
-
 BACKOFF = BackoffSettings(0.001, 0.01)
 SETTINGS = {"publish_settings": PublishSettings(backoff=BACKOFF), "consume_settings": ConsumeSettings(backoff=BACKOFF)}
 MESSAGES = [make_message("jobs", b"job")]

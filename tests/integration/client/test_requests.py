@@ -20,6 +20,8 @@ from forebay.testing import TemporaryStore
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def store(shared_store, broker):

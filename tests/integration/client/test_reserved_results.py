@@ -14,8 +14,6 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 SETTINGS = ConsumeSettings(backoff=BackoffSettings(0.001, 0.001))
 OUTAGE = UnavailableError("the store restarts")
 JOB = pb.ConsumeResponse(deliveries=[pb.Delivery(number=1, position=1)])

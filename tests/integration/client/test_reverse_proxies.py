@@ -35,7 +35,7 @@ from support.router.server import SETTINGS
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
-pytestmark = [pytest.mark.slow, pytest.mark.external]
+pytestmark = pytest.mark.slow
 
 TIMEOUT = "4s"
 QUICK_RETRIES = BackoffSettings(0.01, 0.05)

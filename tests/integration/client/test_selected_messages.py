@@ -32,6 +32,7 @@ from support.common.eventually import eventually
 from support.store.pods import StorePods
 from support.store.server import StoreServer, run_store
 
+pytestmark = pytest.mark.slow
 QUEUES = {"jobs": {"deadLetter": {"address": "failed"}}, "failed": {}}
 CARD = Selector(error="card")
 

@@ -13,8 +13,6 @@ from integration.client.scripted_store import serving
 from support.common.eventually import eventually
 from support.common.processes import Forked
 
-pytestmark = pytest.mark.quick
-
 
 def use_two_loops(address, is_first_closed, second_body):
     """Run in a process of its own, which takes the abandoned tasks with it."""

@@ -21,8 +21,6 @@ from support.common.processes import start_fork_server
 from support.common.releases import LAST_RELEASE
 from support.outfeed.articles import compose_article
 
-pytestmark = pytest.mark.quick
-
 SPILLING = {"spillRef": {"name": "test"}}
 SAMPLES = [b"%03d" % number for number in range(300)]
 MANIFESTS = [

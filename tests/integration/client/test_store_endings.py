@@ -15,8 +15,6 @@ from integration.client.scripted_store import ScriptedStore, serving
 from support.client.fake_store import FakeStore
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 SLOW_SECONDS = 0.05
 """Longer than an end takes that does not wait. If it is not, a test only misses a fault."""
 

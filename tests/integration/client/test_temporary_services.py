@@ -16,8 +16,6 @@ from forebay.testing.manifests import DEFAULT_PORTS, OPTIONAL_PORTS, assign_port
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 EXAMPLES = CHECKOUT / "examples"
 
 

@@ -11,8 +11,6 @@ from forebay.common.ending import UNFINISHED
 from integration.client import unclosed_programs
 from support.common.processes import Forked, Running
 
-pytestmark = pytest.mark.quick
-
 SCRIPT = pytest.param("script", marks=pytest.mark.slow)
 
 

@@ -5,6 +5,8 @@ import pytest
 
 from forebay.client import Store, UnimplementedError
 
+pytestmark = pytest.mark.slow
+
 
 async def test_error_names_the_address_and_the_remedies():
     server = grpc.aio.server()

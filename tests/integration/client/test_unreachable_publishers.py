@@ -16,8 +16,6 @@ from forebay.testing import TemporaryServices
 from forebay.testing.manifests import resource
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture(scope="module")
 def services():

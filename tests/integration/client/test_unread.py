@@ -2,11 +2,7 @@
 
 import asyncio
 
-import pytest
-
 from forebay.client import Store
-
-pytestmark = pytest.mark.quick
 
 
 async def test_unread_delivery_is_the_next_to_be_received(broker, shared_store):

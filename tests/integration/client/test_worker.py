@@ -17,6 +17,8 @@ from forebay.client.store import worker as worker_module
 from support.client.job_queues import fill, remaining, until_empty
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def store(shared_store, broker):

@@ -10,8 +10,6 @@ from forebay.protocols.conduit.wire.messages import VERSION, Hello, KeepAlive, O
 from support.common.eventually import eventually
 from support.conduit.loopback_nodes import locator_of, settings
 
-pytestmark = pytest.mark.quick
-
 
 def port_locator(node):
     return f"udp/127.0.0.1:{node.address[1]}"

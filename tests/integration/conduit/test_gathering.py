@@ -12,6 +12,7 @@ from forebay.protocols.conduit.transport import socket_engine, tcp
 from support.common.eventually import eventually
 from support.conduit.simulated_network import numbered
 
+pytestmark = pytest.mark.slow
 LOCAL = "udp/127.0.0.1:0"
 
 

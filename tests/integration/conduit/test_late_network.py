@@ -12,7 +12,7 @@ from support.common.prerequisites import missing
 from support.conduit.machines import run_machine
 from support.kube.pod_network import missing_network_prerequisites
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 TRANSPORT = "forebay.protocols.conduit.transport"
 GROUP = "udp/239.255.0.1:7447"

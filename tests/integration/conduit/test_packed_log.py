@@ -12,6 +12,8 @@ from support.conduit.subscription_log import OWNER, Stored
 from support.peers.valkey import run_cluster, run_valkey
 from support.spill.acl import documented_user
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def valkey():
@@ -47,7 +49,6 @@ async def test_packing_keeps_all_positions_and_reports_the_memory_of_redis(store
     assert (stored.table.memory, stored.spill.usage.subscription_bytes) == (stats.memory_after[OWNER], 0)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 async def test_a_job_may_run_between_any_two_commands(stored, small_blocks, monkeypatch, seed):
     rng, run = random.Random(seed), stored.table.lease_holder.run
@@ -220,7 +221,6 @@ async def test_the_limit_in_redis_drops_only_what_does_not_fit_after_packing(sto
     assert (await stored.log.trim(), await stored.samples()) == (10, readings(20, 10))
 
 
-@pytest.mark.slow
 async def test_packing_in_a_redis_cluster():
     async with run_cluster() as cluster, Stored(cluster.url, cluster.url) as stored:
         await stored.write(readings(30))

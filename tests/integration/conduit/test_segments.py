@@ -10,7 +10,7 @@ from support.common.prerequisites import missing
 from support.conduit.machines import run_machine
 from support.kube.pod_network import missing_network_prerequisites
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 BURST = [bytes([index]) * 1400 for index in range(10)]
 

@@ -18,7 +18,7 @@ from support.outfeed.articles import compose_article
 from support.peers.browser import run_chromium
 from support.peers.recording_peer import RecordingPeer
 
-pytestmark = [pytest.mark.external, pytest.mark.asyncio(loop_scope="module")]
+pytestmark = [pytest.mark.slow, pytest.mark.asyncio(loop_scope="module")]
 shared = pytest_asyncio.fixture(scope="module", loop_scope="module")
 MARKUP = "<img src=x onerror=alert(1)><script>alert(2)</script>"
 QUEUES = 60

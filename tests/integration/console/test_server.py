@@ -24,6 +24,7 @@ from support.common import console_server
 from support.common.console import console_session
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
 PURGE = "/r/StoreQueue/default/orders/purge"
 
 source, url = console_server.source, console_server.url

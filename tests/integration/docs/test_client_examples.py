@@ -30,7 +30,7 @@ from support.peers.valkey import run_valkey
 from support.router.server import RouterProcess
 from support.store.server import StoreServer
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 each_language = pytest.mark.parametrize("language", BUILD_COMMANDS)
 each_program = pytest.mark.parametrize("program", PROGRAMS)

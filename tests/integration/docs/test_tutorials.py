@@ -13,6 +13,7 @@ from support.common.tour import VARYING, assert_memory_was_freed
 from support.common.tutorials import run_isolated
 from support.suite.cases import long_except
 
+pytestmark = pytest.mark.slow
 PAGES = sorted(
     os.path.relpath(path.with_suffix(""), DOCS)
     for path in (*DOCS.rglob("*.md"), *CHECKOUT.glob("examples/*/README.md"))
@@ -44,13 +45,11 @@ def test_manifests_of_the_production_checklist_are_valid(tmp_path):
     assert result.returncode == 0, result.stdout + result.stderr
 
 
-@pytest.mark.external
 @pytest.mark.parametrize("page", long_except(["getting-started", "store/workers"], GENERAL_PAGES, "a further tutorial"))
 def test_tutorial_commands_of_each_docs_page_succeed(page, tmp_path):
     assert RESULTS.get(page, "") in run_isolated(shell_script(page, "Tutorial"), tmp_path)
 
 
-@pytest.mark.external
 def test_tutorial_takes_a_conduit_device_from_its_key_to_its_revocation(tmp_path):
     output = run_isolated(shell_script("conduit/devices", "Tutorial"), tmp_path)
     assert_shown_output("conduit/devices", "Tutorial", output)
@@ -58,14 +57,12 @@ def test_tutorial_takes_a_conduit_device_from_its_key_to_its_revocation(tmp_path
     assert not re.search(r"^/commands/\S+ \w+ (250|900)$", output, re.MULTILINE)
 
 
-@pytest.mark.external
 @pytest.mark.long("a further tutorial")
 def test_incident_guide_prints_what_the_page_shows(tmp_path):
     output = run_isolated(shell_script("guides/incident", "Tutorial"), tmp_path)
     assert_shown_output("guides/incident", "Tutorial", output)
 
 
-@pytest.mark.external
 def test_tour_without_a_cluster_prints_what_the_page_shows(tmp_path):
     (tmp_path / "examples").symlink_to(CHECKOUT / "examples")
     output = run_isolated(shell_script("tour", "Without a cluster"), tmp_path)

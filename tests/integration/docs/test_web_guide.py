@@ -18,6 +18,7 @@ from support.common.eventually import eventually
 from support.common.manual import BLOCK, DOCS
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
 EXAMPLE = CHECKOUT / "examples" / "web"
 WSGI_EXAMPLE = CHECKOUT / "examples" / "wsgi"
 KINDS = {"STORE_SECRET": "Store", "ROUTER_SECRET": "Router", "CONDUIT_SECRET": "ConduitNode"}

@@ -21,7 +21,6 @@ from support.movers.brokers import (
 from support.movers.store import InterruptibleStore
 from support.movers.tables import ArchiveReplay, DeltaArchive, HistoryStream, ParquetArchive
 
-pytestmark = pytest.mark.quick
 MOVERS = [
     RabbitMqMigration,
     MosquittoMigration,
@@ -74,7 +73,7 @@ async def assert_moved(mover, *, may_repeat=False):
         assert await mover.waiting() == 0
 
 
-@pytest.mark.slow_except(
+@pytest.mark.quick(
     "RabbitMqMigration",
     "MosquittoMigration",
     "Shovel",
@@ -92,7 +91,7 @@ async def test_refusal_is_reported_and_a_rerun_moves_the_rest_in_order(load):
     await assert_moved(mover)
 
 
-@pytest.mark.slow_except("RabbitMqMigration", "MosquittoMigration", "DeltaArchive", "ParquetArchive", "ArchiveReplay")
+@pytest.mark.quick("RabbitMqMigration", "MosquittoMigration", "DeltaArchive", "ParquetArchive", "ArchiveReplay")
 async def test_completed_move_survives_a_power_loss_and_a_rerun_adds_nothing(load):
     mover = await load()
     assert await mover.run()
@@ -121,7 +120,7 @@ async def test_write_whose_confirm_is_lost_is_not_repeated(load):
     await assert_moved(mover, may_repeat=mover.may_repeat)
 
 
-@pytest.mark.slow_except(
+@pytest.mark.quick(
     "RabbitMqMigration",
     "MosquittoMigration",
     "Shovel",

@@ -11,6 +11,7 @@ from support.common.eventually import eventually
 from support.common.message_stores import SMALL, abandon, body, collected, ids, message_id, opened, put, puts
 from support.common.power_loss import PowerLossDisk
 
+pytestmark = pytest.mark.slow
 SEEDS = (None, 1, 2, 3)
 """Seeds for unsynced data: None discards it, and the others leave it in a random state."""
 

@@ -18,7 +18,7 @@ from support.kube.compaction_objects import compaction, run, spark_run, spark_se
 from support.kube.operator_namespace import resource
 from support.kube.server_side_apply import RESTRICTED, apply, differences
 
-pytestmark = [pytest.mark.long("a further version of Kubernetes"), pytest.mark.external]
+pytestmark = pytest.mark.long("a further version of Kubernetes")
 
 
 @pytest.fixture(scope="module")

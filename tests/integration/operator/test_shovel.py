@@ -7,7 +7,7 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.common.eventually import eventually
 from support.kube.operator_namespace import EXAMPLES, read_manifests
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 
 async def test_shovel_moves_messages_once_the_destination_grants_access(cluster):

@@ -12,6 +12,7 @@ from forebay.outfeed.peering.peer_options import rules
 from support.outfeed.articles import compose_article
 from support.outfeed.nntp import NntpSender
 
+pytestmark = pytest.mark.slow
 GROUPS = ["de.talk", "de.test", "comp.lang.c", "alt.binaries.x", "local.news"]
 GROUPS += [f"control.{verb}" for verb in ("newgroup", "rmgroup", "checkgroups")]
 PATTERNS = ["*", "", "!*,de.*", "de.*,!de.test", "*,@alt.binaries.*", "*,!local.*", "*,!local.*,!control,!control.*"]
@@ -43,7 +44,6 @@ HEADERS = [
 ]
 
 
-@pytest.mark.inn
 @pytest.mark.parametrize("me", ["", "*,@*.test/!inside"])
 async def test_imported_peerfeeds_select_the_same_articles_as_innd(inn, me):
     script = inn.directory / "innfeed"

@@ -16,6 +16,7 @@ from support.common.ports import free_port
 from support.outfeed.articles import compose_article
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
 NEWSFEEDS = "ME:*,!junk::\nforebay!:*,!control,!control.*:{flags}:{script}\n"
 SCRIPT = """\
 #!/bin/sh
@@ -79,7 +80,6 @@ async def has_received(peer, count):
     return len(peer.articles) == count
 
 
-@pytest.mark.inn
 async def test_channel_forwards_articles_from_innd_by_storage_token(channels, inn, inn_sender, peer, outfeed):
     articles = list(synthetic(300, 500))
     await channels.feed("Tc,Wnm*")
@@ -95,7 +95,6 @@ async def test_channel_forwards_articles_from_innd_by_storage_token(channels, in
     assert channels.journal.read_bytes() == b""
 
 
-@pytest.mark.inn
 async def test_channel_executes_pause_flush_and_resume_sent_through_ctlinnd(channels, inn, inn_sender, peer, outfeed):
     await channels.feed("Tx,Wnm")
     async with channels.started():
@@ -110,7 +109,6 @@ async def test_channel_executes_pause_flush_and_resume_sent_through_ctlinnd(chan
         await eventually(lambda: has_received(peer, 20))
 
 
-@pytest.mark.inn
 async def test_channel_follows_innd_site_routing_and_imports_an_innfeed_backlog(
     outfeed, inn, inn_sender, recording_peer
 ):
@@ -145,7 +143,6 @@ async def has_waiting(outfeed, count):
     return (await outfeed.peers())["east"].backlog.entries == count
 
 
-@pytest.mark.inn
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL], ids=["SIGTERM", "SIGKILL"])
 async def test_channel_stopped_during_an_outfeed_outage_loses_no_article(
     channels, inn, inn_sender, peer, outfeed, number
@@ -167,7 +164,6 @@ async def test_channel_stopped_during_an_outfeed_outage_loses_no_article(
     assert set(peer.articles) == set(ids(articles))
 
 
-@pytest.mark.inn
 @pytest.mark.parametrize("reads", [True, False], ids=["channel reads", "pipe is full"])
 async def test_restart_of_innd_during_an_outage_loses_no_article(channels, inn, inn_sender, peer, outfeed, reads):
     # Long site names make few articles exceed the pipes.
@@ -201,7 +197,6 @@ async def test_restart_of_innd_during_an_outage_loses_no_article(channels, inn, 
     assert not list(batch.parent.glob("forebay!*"))
 
 
-@pytest.mark.inn
 async def test_reload_feeds_an_old_batch_file_and_its_cut_line_is_reported(channels, inn, inn_sender, peer, outfeed):
     inn_sender.spool(synthetic(3, 500))
     await inn_sender.innxmit(inn.port)

@@ -10,7 +10,7 @@ from support.outfeed.articles import Article, without_path
 from support.outfeed.corpus import synthetic
 from support.outfeed.examples import example_articles
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from integration.outfeed_service.waiting import ids
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 LIMIT = 16 * 1024
 """The backlog limit in bytes."""

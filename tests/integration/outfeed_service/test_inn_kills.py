@@ -6,7 +6,7 @@ from integration.outfeed_service.waiting import has_spilled, ids
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 COUNT = 1000
 RATE = 50

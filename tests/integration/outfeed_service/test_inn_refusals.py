@@ -8,7 +8,7 @@ from support.common.eventually import eventually
 from support.outfeed.articles import Article
 from support.outfeed.corpus import synthetic
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 
 async def refusals(outfeed, peer):

@@ -8,6 +8,7 @@ from support.common.eventually import eventually
 from support.outfeed.articles import without_path
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
 AUTH = {"username": "feeder", "passwordFrom": {"secretRef": {"name": "east", "key": "value"}}}
 
 
@@ -127,7 +128,6 @@ async def test_a_peer_whose_password_is_missing_at_the_start_keeps_its_backlog(o
     assert (await outfeed.drained("east")).accepted == 50
 
 
-@pytest.mark.inn
 async def test_innd_is_fed_after_the_login(outfeed, make_inn):
     inn = make_inn()
     await inn.start()

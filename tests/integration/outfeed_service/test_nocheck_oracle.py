@@ -13,7 +13,7 @@ from integration.outfeed_service.waiting import ids
 from support.outfeed import corpus
 from support.outfeed.nntp import NntpSender
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 NEW, KNOWN = 200, 20
 

@@ -4,6 +4,8 @@ import pytest
 
 from support.outfeed.corpus import synthetic
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.quick
 async def test_bodies_are_released_when_every_peer_has_them(outfeed, recording_peer):

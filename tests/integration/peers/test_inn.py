@@ -5,7 +5,7 @@ from support.outfeed import corpus
 from support.outfeed.articles import without_path
 from support.outfeed.nntp import NntpSender
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

@@ -13,6 +13,8 @@ from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.router.server import RouterServer
 
+pytestmark = pytest.mark.slow
+
 
 def connect(router, name, **settings):
     return Process.connect(router.address, name, settings=ProcessSettings(**settings))

@@ -24,6 +24,7 @@ from support.common.large_maps import map_entries
 from support.router.stub_subscriptions import ack, read, subscribe
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
 ONE = [pb.Message(name="m")]
 
 

@@ -15,8 +15,6 @@ from forebay.router.settings import RouterSettings
 from support.common.eventually import eventually
 from support.router.routers import Router
 
-pytestmark = pytest.mark.quick
-
 KEY = b"sixteen octets--"
 
 

@@ -12,6 +12,8 @@ from forebay.runtime.grpc import accepts
 from forebay.runtime.grpc.server import GrpcSettings, make_server
 from support.common.direct import blocking_channel
 
+pytestmark = pytest.mark.slow
+
 
 @asynccontextmanager
 async def serving(behavior, **settings):
@@ -81,7 +83,6 @@ async def test_flood_of_one_method_cancels_no_call_of_another():
         await results(flood)
 
 
-@pytest.mark.slow
 async def test_burst_of_one_connection_waits_in_its_client_and_cancels_no_call():
     async with serving(echo, limits_each_connection=True) as (_, channel):
         method = channel.unary_unary("/test.Service/Busy")

@@ -7,8 +7,6 @@ from forebay.common.grpc.intercepted_channel import with_plain_streams
 from forebay.common.network.proxy import GRPC_DIRECT
 from integration.runtime.relaying import StreamStreamInterceptor
 
-pytestmark = pytest.mark.quick
-
 
 async def refuse(_, context):
     await context.abort(grpc.StatusCode.PERMISSION_DENIED, "refused")

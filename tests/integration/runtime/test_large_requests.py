@@ -12,8 +12,6 @@ from forebay.common.grpc.status import from_rpc_error
 from forebay.runtime.grpc.connections import received_bytes
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux reports it")
 def test_received_bytes_are_reported_by_the_address_of_the_peer():

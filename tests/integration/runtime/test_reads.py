@@ -14,8 +14,6 @@ from integration.runtime.relaying import StreamStreamInterceptor, UnaryStreamInt
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.mark.parametrize("is_malformed", [False, True])
 async def test_cancelled_read_takes_its_request_out_of_grpc(is_malformed, caplog):

@@ -17,8 +17,6 @@ from support.common.idle_streams import URI, LocalOutfeed, LocalStore, flush, le
 from support.conduit.server import ConduitServer
 from support.peers.valkey import run_valkey
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture
 def store(tmp_path):

@@ -25,6 +25,7 @@ from support.common.certificate_authority import CertificateAuthority, mount
 from support.common.direct import blocking_channel
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
 LOCALHOST = x509.DNSName("localhost")
 
 

@@ -17,6 +17,7 @@ from integration.runtime.echo import connected, hosted
 from support.common.certificate_authority import CertificateAuthority
 from support.common.direct import secure_channel
 
+pytestmark = pytest.mark.slow
 LOCALHOST = x509.DNSName("localhost")
 
 

@@ -12,6 +12,7 @@ from forebay.shovel.service import FINISH_SECONDS
 from integration.shovel.conftest import bodies, numbered, publish, until_depth
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
 JOBS = numbered(0, 1000)
 
 

@@ -33,6 +33,7 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.peers.mqtt_client import connect_mqtt
 
+pytestmark = pytest.mark.slow
 SMALL = {"messages": {"maxSize": "1KB"}}
 
 

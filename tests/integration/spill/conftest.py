@@ -16,7 +16,7 @@ FAST_ROTATION = SpoolSettings(rotate_bytes=100, rotate_age=0)
 """Settings that rotate streams at a small size, regardless of age."""
 
 
-@pytest.fixture(params=["valkey", pytest.param("redis 8", marks=pytest.mark.external)])
+@pytest.fixture(params=["valkey", pytest.param("redis 8", marks=pytest.mark.slow)])
 def any_server(request, monkeypatch):
     if request.param == "redis 8":
         if not REDIS_8.exists():

@@ -17,6 +17,7 @@ from support.spill.acl import documented_user
 from support.spill.compactable_spool import AFTER, BEFORE, DEFERRED, SEGMENT_PER_APPEND, fill, stored_entries
 from support.spill.compacting import KINDS, Compaction, CrashingClient, KilledError, Selection, compact, stage
 
+pytestmark = pytest.mark.slow
 TOTAL_BYTES = len(b"".join(map(b"".join, BEFORE.values())))
 
 

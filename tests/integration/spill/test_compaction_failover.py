@@ -17,6 +17,8 @@ from support.spill.compactable_spool import AFTER, BEFORE, fill, stored_entries
 from support.spill.compacting import compact, stage
 from support.spill.failover import run_replicated, run_sentinel, sentinel_url
 
+pytestmark = pytest.mark.slow
+
 
 async def fill_server(url):
     async with connect(url) as spill:

@@ -13,8 +13,6 @@ from support.common.eventually import eventually
 from support.peers.valkey import run_valkey
 from support.spill.acl import documented_user
 
-pytestmark = pytest.mark.quick
-
 TIMED_OUT = [0, 0]
 """The reply to a WAITAOF whose time ran out."""
 FAILED_SYNCS = {"timed out": TIMED_OUT, "rejected": ResponseError("WAITAOF cannot be used")}

@@ -24,6 +24,7 @@ from support.common.fake_clock import settle
 from support.peers.valkey import Valkey, new_valkey, run_small_valkey, run_valkey
 from support.spill.timing import expire_leases, overridden
 
+pytestmark = pytest.mark.slow
 Clients = Callable[..., Awaitable[Spill]]
 UNANSWERED = r"did not answer within 0\.3 s"
 

@@ -20,8 +20,6 @@ from support.spill.packable_spools import open_router_spool, pack, readings, tok
 from support.spill.packing import compaction_task, run_compaction
 from support.spill.strategies import EPOCH
 
-pytestmark = pytest.mark.quick
-
 backlog, articles = packable_spools.backlog, packable_spools.articles
 
 
@@ -235,7 +233,7 @@ async def test_small_packed_streams_of_frequent_runs_are_merged(valkey, backlog)
     assert await drain(backlog) == [entry for start in range(0, 1000, 100) for entry in readings(100, start)]
 
 
-@pytest.mark.slow_except("volatile-lru")
+@pytest.mark.quick("volatile-lru")
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
 async def test_full_redis_is_packed_and_drained_with_the_documented_acls(valkey, monkeypatch, policy):
     monkeypatch.setattr(rewriter, "MIN_STEP_BYTES", 50_000)

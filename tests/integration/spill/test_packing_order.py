@@ -14,8 +14,6 @@ from support.spill import packable_spools
 from support.spill.packable_spools import pack, readings, tokens
 from support.spill.packing import compaction_task
 
-pytestmark = pytest.mark.quick
-
 articles, backlog = packable_spools.articles, packable_spools.backlog
 
 

@@ -11,8 +11,6 @@ from integration.spill.conftest import drain
 from support.conduit.subscription_log import Stored
 from support.spill.packable_spools import open_router_spool, pack, readings
 
-pytestmark = pytest.mark.quick
-
 ENTRIES = readings(100)
 
 

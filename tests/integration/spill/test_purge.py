@@ -10,6 +10,7 @@ from integration.spill.conftest import FAST_ROTATION, connect, contents
 from support.peers.valkey import run_cluster
 from support.spill.timing import expire_leases
 
+pytestmark = pytest.mark.slow
 OWNERS = [f"peer {number}" for number in range(12)]
 
 

@@ -26,7 +26,7 @@ from support.spill.failover import run_replicated
 
 URI = "/plant/press"
 PAGE = CHECKOUT / "docs/operations/spill-recovery.md"
-pytestmark = [pytest.mark.slow, pytest.mark.external]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

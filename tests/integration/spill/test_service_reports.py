@@ -52,7 +52,6 @@ async def test_status_metrics_and_log_are_alike(valkey, tmp_path_factory):
         await all_show(["SpillUnavailable"], [])
 
 
-@pytest.mark.external
 @pytest.mark.parametrize("any_server", ["redis 8"], indirect=True)
 async def test_slow_sync_is_noticed_by_a_user_who_cannot_read_settings(any_server, valkey):
     """Valkey answers WAITAOF before the sync, like the Redis before https://github.com/redis/redis/pull/13793."""

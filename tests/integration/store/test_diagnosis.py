@@ -12,6 +12,8 @@ from forebay.common.errors import NotFoundError
 from support.common.eventually import eventually
 from support.store.server import run_store
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def server(tmp_path):

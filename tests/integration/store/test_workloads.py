@@ -15,6 +15,7 @@ from support.store.workload.plan import make_plan
 from support.store.workload.run import PROBE
 from support.suite.cases import long_except
 
+pytestmark = pytest.mark.slow
 SEEDS = (13, 19, 22, 25, 28)
 """A second tenant, a full volume with retries, slow syncs with large messages, a mirror, and a kill with fan-out."""
 FAILED_SEEDS = (13, 34)
@@ -35,7 +36,6 @@ def test_workload_plan_is_deterministic_for_a_seed():
     assert make_plan(1).publishers != make_plan(2).publishers
 
 
-@pytest.mark.external
 @pytest.mark.parametrize(
     "seed", long_except(FAILED_SEEDS, sorted({*SEEDS, *FAILED_SEEDS, *FIXED_SEEDS}), "a further seed")
 )

@@ -9,6 +9,8 @@ from forebay.runtime.grpc.interceptor import CALLER
 from integration.store_access.clients import secure
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(params=["direct", pytest.param("mirror", marks=pytest.mark.slow)])
 async def ends(request, server, pods, authority):

@@ -13,6 +13,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from integration.store_access.clients import connections, secure
 
+pytestmark = pytest.mark.slow
 EVERYTHING = dict.fromkeys(("configure", "write", "read"), ".*")
 
 

@@ -1,13 +1,9 @@
 """What a consumer has earned belongs to its connection, and not to its certificate."""
 
-import pytest
-
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.store.queueing.delivery.key_share import FIRST_BOUND
 from integration.store_access.clients import secure
-
-pytestmark = pytest.mark.quick
 
 PREFETCH = 10
 

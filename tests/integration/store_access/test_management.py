@@ -15,6 +15,8 @@ import pytest
 from integration.store_access.clients import assert_ended, connect, secure
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 async def get(server, path, login="guest:guest@", method="GET"):
     async with aiohttp.request(method, f"http://{login}127.0.0.1:{server.listen('management')}/api/{path}") as response:

@@ -18,6 +18,8 @@ from support.common.processes import die_with_parent
 from support.peers.rabbitmq import CONDA_FORGE
 from support.peers.recorded_tool import PORT, Recorder, Replayer
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def admin(server):
@@ -33,7 +35,6 @@ def admin(server):
     return run
 
 
-@pytest.mark.external
 async def test_rabbitmqadmin_declares_lists_exports_and_deletes(server, admin, tmp_path):
     await server.start()
     ends = "source=events", "destination=my jobs", "destination_type=queue"
@@ -67,7 +68,6 @@ async def test_rabbitmqadmin_declares_lists_exports_and_deletes(server, admin, t
     assert_ended(connection, "administrator")
 
 
-@pytest.mark.external
 async def test_rabbitmqadmin_connects_with_tls(server, admin, authority):
     secure(server, authority)
     server.spec["listeners"] = {"management": {"tls": {}}}

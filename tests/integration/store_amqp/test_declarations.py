@@ -14,6 +14,7 @@ from support.store import calls
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
 HOUR_MS = 3_600_000
 
 

@@ -14,8 +14,9 @@ from support.common.environment import TESTS
 from support.common.eventually import eventually
 from support.common.processes import Running
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 @pytest.mark.parametrize("kind", ["classic", "quorum"])
 async def test_celery_runs_tasks_of_two_queues_behind_more_scheduled_ones_than_its_prefetch(server, tmp_path, kind):
     with Celery(broker=server.amqp_url, set_as_current=False) as producer:

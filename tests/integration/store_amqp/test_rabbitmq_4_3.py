@@ -7,7 +7,6 @@ import pytest
 from forebay.migration.rabbitmq.convert import convert_definitions
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
 QUORUM = {"x-queue-type": "quorum"}
 
 

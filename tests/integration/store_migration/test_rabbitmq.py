@@ -38,7 +38,7 @@ from support.common.processes import Running
 from support.peers.managed_rabbitmq import EVERYTHING, PASSWORD, USER, run_managed_rabbitmq
 from support.peers.rabbitmq import CONDA_FORGE
 
-pytestmark = [pytest.mark.external, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 APPLICATION = "integration.store_migration.celery_app"
 QUORUM = {"x-queue-type": "quorum"}
 HOST_NUMBERS = count()

@@ -10,7 +10,7 @@ from support.common.prerequisites import missing
 from support.peers.managed_rabbitmq import EVERYTHING, USER, run_managed_rabbitmq
 from support.peers.rabbitmq import CONDA_FORGE_3_13
 
-pytestmark = [pytest.mark.external, pytest.mark.long("a further version of RabbitMQ"), pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.long("a further version of RabbitMQ"), pytest.mark.timeout(900)]
 QUORUM = {"x-queue-type": "quorum"}
 HOST_NUMBERS = count()
 KEYS = {

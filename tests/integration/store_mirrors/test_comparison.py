@@ -12,6 +12,8 @@ from support.common.commands import run_command
 from support.common.eventually import eventually
 from support.store.pods import StorePods
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def pair(tmp_path):

@@ -16,7 +16,7 @@ from support.peers.process import run
 from support.store.calls import publish, take
 from support.store.pods import StorePods
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 MEBIBYTE = 1 << 20
 
 

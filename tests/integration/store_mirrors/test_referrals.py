@@ -108,7 +108,6 @@ async def test_primary_has_to_prove_the_name_that_the_client_was_given(tmp_path)
         await pods.close()
 
 
-@pytest.mark.external
 async def test_streams_stay_with_nginx_through_a_failover(pods, tmp_path):
     old, entry = pods.holder, pods.mirrors()[1]
     async with (

@@ -9,6 +9,8 @@ from integration.store_mqtt.calls import call, wait_for_drops
 from support.common.eventually import eventually
 from support.store.calls import publish
 
+pytestmark = pytest.mark.slow
+
 
 async def test_queue_receives_a_device_message_with_its_properties_and_origin(server, paho):
     client = paho("oven")

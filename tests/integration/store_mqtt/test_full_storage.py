@@ -15,6 +15,8 @@ from support.store.pods import StorePods
 from support.store.server import StoreServer
 from support.store.tenant import SHOP, add_shop
 
+pytestmark = pytest.mark.slow
+
 
 def pictures(count, size):
     return [b"%*d" % (size, number) for number in range(count)]
@@ -47,7 +49,6 @@ async def test_abandoned_session_gives_way_at_the_limit_of_its_virtual_host(serv
     await asyncio.to_thread(assert_live_traffic_continues, port, pictures(200, 50_000), SHOP)
 
 
-@pytest.mark.external
 async def test_abandoned_session_gives_way_on_a_small_volume(tmp_path):
     if os.geteuid():
         missing("needs root, to mount a file system")

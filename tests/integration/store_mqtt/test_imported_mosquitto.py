@@ -20,7 +20,7 @@ from support.peers.mosquitto import run_mosquitto
 from support.peers.npm_tracker import DIRECTORY
 from support.store.from_mosquitto import imported_store
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 MQTT_JS = DIRECTORY / "node_modules/mqtt/dist/mqtt.min.js"
 PASSWORD = "sécret"
 ACL = """

@@ -17,6 +17,8 @@ from support.peers.mosquitto_state import connect, write_database
 from support.store.from_mosquitto import EVERYTHING, RECORDED, add_devices
 from support.store.pods import StorePods
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def migrate(server, capsys):
@@ -72,7 +74,6 @@ def return_of_the_fleet(port):
     return found
 
 
-@pytest.mark.external
 async def test_fleet_gets_from_the_store_what_it_would_get_from_mosquitto(server, migrate, tmp_path_factory):
     directory = tmp_path_factory.mktemp("mosquitto")
     assert (await migrate(await write_database(directory)))["moved"] == EVERYTHING
@@ -162,7 +163,6 @@ async def test_loaded_value_gives_way_only_to_a_later_one(server, paho):
             await load(10, qos=3)
 
 
-@pytest.mark.external
 async def test_messages_that_the_store_would_trim_are_left_for_a_rerun(server, migrate, tmp_path_factory):
     images = [bytes([number]) * 300_000 for number in range(6)]
 

@@ -21,7 +21,7 @@ from support.common.ports import free_port
 from support.peers.mosquitto import password_line, run_mosquitto
 from support.store.from_mosquitto import imported_store
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 PASSWORD = "secret"
 ACL = "topic read to/#\npattern read to/%u/#\npattern read to/%c/#\npattern read end\nuser app\ntopic #\n"
 LOGINS = "password_file {directory}/passwords\n"

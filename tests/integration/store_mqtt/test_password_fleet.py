@@ -8,6 +8,7 @@ import pytest
 from integration.store_mqtt.calls import configure, events, queued
 from support.peers.mosquitto import password_line
 
+pytestmark = pytest.mark.slow
 OWN_TOPICS = {"publish": ["plant/{username}/#", "status/{clientId}"], "subscribe": ["commands/{username}", "all/#"]}
 
 

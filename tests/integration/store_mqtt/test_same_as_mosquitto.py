@@ -12,9 +12,11 @@ from support.common.prerequisites import missing
 from support.peers.mosquitto import run_mosquitto
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 
 @pytest_asyncio.fixture(
-    scope="module", loop_scope="module", params=["Store", pytest.param("Mosquitto", marks=pytest.mark.external)]
+    scope="module", loop_scope="module", params=["Store", pytest.param("Mosquitto", marks=pytest.mark.slow)]
 )
 async def port(request, tmp_path_factory):
     if request.param == "Mosquitto":
@@ -213,7 +215,6 @@ def test_messages_before_an_immediate_close_are_published(paho, raw, name):
     assert subscriber.payloads(1) == [b"last"]
 
 
-@pytest.mark.external
 @pytest.mark.parametrize("version", ["31", "311", "5"])
 def test_mosquitto_clients_exchange_a_message_through_a_persistent_session(port, name, version):
     if not shutil.which("mosquitto_pub"):

@@ -21,7 +21,7 @@ def rabbit() -> Iterator[RabbitMq]:
         yield broker
 
 
-@pytest.fixture(params=[pytest.param("RabbitMQ", marks=pytest.mark.external), "store"])
+@pytest.fixture(params=[pytest.param("RabbitMQ", marks=pytest.mark.slow), "store"])
 def make_broker(request: pytest.FixtureRequest) -> Callable[[], Broker]:
     if request.param == "store":
         return StoreBroker

@@ -11,7 +11,7 @@ import pytest
 from integration.store_oracle.comparison import SECONDS
 from support.common.environment import SEED, examples
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

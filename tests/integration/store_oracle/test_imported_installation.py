@@ -11,6 +11,8 @@ from support.common.prerequisites import missing
 from support.peers import rabbitmq
 from support.store.server import StoreServer
 
+pytestmark = pytest.mark.slow
+
 
 def export():
     definitions = deepcopy(DEFINITIONS) | {"rabbit_version": "4.2.0"}
@@ -40,7 +42,6 @@ async def import_store(tmp_path):
 
 
 @pytest.mark.long("further comparisons with RabbitMQ, with a restart")
-@pytest.mark.external
 @pytest.mark.timeout(900)
 async def test_application_sees_the_same_before_and_after_a_restart(tmp_path, import_store):
     if reason := rabbitmq.CONDA_FORGE.lacking():

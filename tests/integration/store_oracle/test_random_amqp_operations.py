@@ -10,6 +10,7 @@ from integration.store_oracle.comparison import EVERYTHING, Administrator, Compa
 from integration.store_oracle.differences import Difference
 from support.common.environment import CHECKOUT, SEED, examples
 
+pytestmark = pytest.mark.slow
 SEEDS = 4
 """Scenarios that share a restart, which costs more than all of their operations."""
 BEFORE_RESTART, AFTER_RESTART = 250, 80
@@ -25,7 +26,6 @@ def reported(seed, comparison):
 
 
 @pytest.mark.long("further comparisons with RabbitMQ, with a restart")
-@pytest.mark.external
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("first", range(SEED, SEED + SEEDS * examples(1), SEEDS))
 async def test_store_replies_and_delivers_like_rabbitmq(rabbit, store, first):

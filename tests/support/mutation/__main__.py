@@ -1,6 +1,5 @@
 """Tries mutants of the lines that have changed since a commit: against the quick tests, and then against slow ones."""
 
-# ruff: noqa: T201
 import argparse
 import fcntl
 import os
@@ -15,9 +14,8 @@ from support.mutation.collection import WORKER, Collection, CollectionError
 from support.mutation.mutants import PRODUCT, Mutant, changed_mutants
 from support.mutation.switches import compile_mutants
 from support.mutation.trials import Trials
-from support.suite.selection import QUICK_TIER, areas, mentions
+from support.suite.selection import QUICK_TIER, SLOW_TIER, areas, mentions
 
-SLOW_TIER = "slow and not long"
 TIERS = {"quick": QUICK_TIER, "slow": SLOW_TIER}
 TEST_DIRECTORIES = ("tests/unit", "tests/integration", "tests/compat")
 BYTE_CODE = "build/mutants"

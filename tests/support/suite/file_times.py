@@ -1,7 +1,7 @@
 """Measures the elapsed and CPU time of each test file, including the servers and JVMs that it starts."""
 
 import json
-from collections import defaultdict
+from collections import Counter, defaultdict
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -9,11 +9,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from support.common.environment import CHECKOUT
-from support.suite.selection import is_long_part, is_quick_tier
-
 DURATIONS = Path(__file__).with_name("durations.json")
-"""Elapsed seconds, for scheduling: of each directory in the quick tier, and of each file's slow and long tests."""
+"""The elapsed seconds of each directory in the quick tier, by which the workers share it."""
 SHARED_DIRECTORIES = {
     "tests/integration/": "tests/integration",
     "tests/compat/": "tests/integration",
@@ -37,15 +34,6 @@ def directory_of(file: str) -> str:
     """Return the directory with whose files a quick test shares a worker."""
     shared = (directory for prefix, directory in SHARED_DIRECTORIES.items() if file.startswith(prefix))
     return next(shared, file.rpartition("/")[0])
-
-
-def read_durations() -> dict[str, dict[str, float]]:
-    return json.loads(DURATIONS.read_text())
-
-
-def recorded_tier(config: pytest.Config) -> str:
-    """Return the key of the files' durations for a run other than the quick tier."""
-    return "long" if is_long_part(config) else "all"
 
 
 def process_tree_cpu() -> float:
@@ -107,28 +95,19 @@ class FileTimesReport:
             terminalreporter.write_line(f"{file.cpu:7.1f}  {file.elapsed:7.1f}  {file.tests:5d}  {name}")
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
-        if not session.config.option.record_durations:
-            return
-        durations = read_durations()
-        if is_quick_tier(session.config):
-            durations["quick"] = self._directories()
-        else:
-            # CI runs a tier in several stages, each of which records its own files.
-            tier = recorded_tier(session.config)
-            seconds = durations[tier] | {name: round(file.elapsed) for name, file in self.files.items()}
-            durations[tier] = {name: each for name, each in seconds.items() if (CHECKOUT / name).exists()}
-        DURATIONS.write_text(json.dumps(durations, indent=2, sort_keys=True) + "\n")
-
-    def _directories(self) -> dict[str, float]:
-        seconds: defaultdict[str, float] = defaultdict(float)
-        for name, file in self.files.items():
-            seconds[directory_of(name)] += file.elapsed
-        return {directory: round(total, 1) for directory, total in seconds.items()}
+        if session.config.option.record_durations:
+            seconds: Counter[str] = Counter()
+            for name, file in self.files.items():
+                seconds[directory_of(name)] += file.elapsed
+            rounded = {directory: round(total, 1) for directory, total in seconds.items()}
+            DURATIONS.write_text(json.dumps(rounded, indent=2, sort_keys=True) + "\n")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--file-times", type=int, metavar="N", help="show the N files with the most CPU time (0: all)")
-    parser.addoption("--record-durations", action="store_true", help=f"write this run's times to {DURATIONS.name}")
+    parser.addoption(
+        "--record-durations", action="store_true", help=f"write the quick tier's times to {DURATIONS.name}"
+    )
 
 
 def pytest_configure(config: pytest.Config) -> None:

@@ -1,19 +1,19 @@
-"""Distributes the tests among the workers by their measured durations.
+"""Distributes the tests among the workers.
 
-The quick tier is divided before collection. With xdist's own distribution, every worker imports and collects every
-test, which takes as long as thousands of them.
+The quick tier is divided before collection. With xdist's own distribution, which the other tiers use, every worker
+imports and collects every test, and that takes as long as thousands of quick tests.
 """
 
+import json
 import zlib
-from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import cache
 from pathlib import Path
 
 import pytest
-from xdist.scheduler import EachScheduling, LoadScopeScheduling
+from xdist.scheduler import EachScheduling
 
-from support.suite.file_times import directory_of, file_of, read_durations, recorded_tier
+from support.suite.file_times import DURATIONS, directory_of, file_of
 from support.suite.selection import is_quick_tier
 
 GROUPS = {
@@ -30,8 +30,19 @@ GROUPS = {
     "tests/integration/kubectl/": "apiserver",
 }
 """Path prefixes whose tests run in one worker, because they share a fixture that takes seconds to start."""
-UNKNOWN_FILE_SECONDS = 60
-"""Assumed for a file without a recorded time. It may be long, so it starts before nearly all others."""
+LONGEST = (
+    "spark",
+    "node",
+    "apiserver",
+    "waiting",
+    "rabbitmq",
+    "test_workloads",
+    "test_released_examples",
+    "test_client_examples",
+    "test_rabbitmq",
+    "test_tutorials",
+)
+"""The groups and files that start first, so that none of them is still running alone at the end."""
 
 
 def is_sharded(config: pytest.Config) -> bool:
@@ -53,7 +64,7 @@ def balance(seconds: Mapping[str, float], shards: int) -> dict[str, int]:
 
 @cache
 def measured_shards(shards: int) -> dict[str, int]:
-    return balance(read_durations()["quick"], shards)
+    return balance(json.loads(DURATIONS.read_text()), shards)
 
 
 def shard_of(file: str, shards: int) -> int:
@@ -63,15 +74,13 @@ def shard_of(file: str, shards: int) -> int:
 
 
 def group_of(file: str) -> str:
+    """Return the group whose tests run in one worker. That is the file, unless `GROUPS` names another."""
     return next((group for prefix, group in GROUPS.items() if file.startswith(prefix)), file)
 
 
-def group_seconds(files: Iterable[str], recorded: Mapping[str, float]) -> Counter[str]:
-    """Return the expected duration of each group."""
-    seconds: Counter[str] = Counter()
-    for file in files:
-        seconds[group_of(file)] += recorded.get(file, UNKNOWN_FILE_SECONDS)
-    return seconds
+def rank_of(group: str) -> int:
+    name = Path(group).stem
+    return LONGEST.index(name) if name in LONGEST else len(LONGEST)
 
 
 class ByShard(EachScheduling):
@@ -82,28 +91,6 @@ class ByShard(EachScheduling):
         session = self.config.pluginmanager.get_plugin("session")
         session.testscollected = sum(map(len, self.node2collection.values()))
         super().schedule()
-
-
-class ByGroup(LoadScopeScheduling):
-    """Keeps the tests of a group, or else of a file, in one worker, and starts the longest first."""
-
-    def __init__(self, config: pytest.Config, log: object) -> None:
-        super().__init__(config, log)
-        self._seconds: Counter[str] = Counter()
-
-    def _split_scope(self, nodeid: str) -> str:
-        return group_of(file_of(nodeid))
-
-    def _assign_work_unit(self, node) -> None:
-        if not self._seconds:
-            recorded = read_durations()[recorded_tier(self.config)]
-            self._seconds = group_seconds(set(map(file_of, self.collection)), recorded)
-        longest = max(self.workqueue, key=self._seconds.__getitem__)
-        self.workqueue.move_to_end(longest, last=False)
-        # xdist scans a worker's units after every test, so drop the finished ones.
-        units = self.assigned_work[node]
-        self.assigned_work[node] = {scope: tests for scope, tests in units.items() if not all(tests.values())}
-        super()._assign_work_unit(node)
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -120,6 +107,16 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return None if worker["workerid"] == f"gw{shard_of(file, worker['workercount'])}" else True
 
 
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if not hasattr(config, "workerinput") or is_sharded(config):
+        return
+    groups = {item: group_of(file_of(item.nodeid)) for item in items}
+    for item, group in groups.items():
+        item.add_marker(pytest.mark.xdist_group(group))
+    items.sort(key=lambda item: rank_of(groups[item]))
+
+
 @pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> ByShard | ByGroup:
-    return ByShard(config, log) if is_sharded(config) else ByGroup(config, log)
+def pytest_xdist_make_scheduler(config: pytest.Config, log: object) -> ByShard | None:
+    return ByShard(config, log) if is_sharded(config) else None

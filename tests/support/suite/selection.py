@@ -1,26 +1,21 @@
-"""Selects tests by tier and by area."""
+"""Selects tests by tier and by area.
+
+Each test gets the marker of exactly one tier, so `-m quick`, `-m slow` and `-m long` select disjoint sets.
+"""
 
 import re
-from collections import defaultdict
 from collections.abc import Callable
-from itertools import count
 from pathlib import Path
 
 import pytest
 
 from support.common.environment import TESTS
 
-QUICK_TIER = "not slow and not external"
-"""The marker expression of `make test`."""
-LONG = "long"
-"""CI runs a test with this marker only in its part `long`. The marker takes a reason, and implies `slow`."""
+QUICK_TIER, SLOW_TIER, LONG_TIER = "quick", "slow", "long"
 EXTENDED = "extended"
-"""A test with this marker runs only if the marker expression names it."""
-INTEGRATION = "tests/integration/"
-"""A test below this path gets the marker `slow`, unless it has the marker `quick`."""
-EXTERNAL_FIXTURES = {"apiserver", "inn_sender", "make_inn", "need_helm", "s3_server", "small_disk", "tiny_disk"}
-"""A test that uses one of these gets the marker `external`."""
-SLOW_MODULE = re.compile(r"^pytestmark = (\[.*)?pytest\.mark\.(slow|external|inn|long\(.*\))(,.*\]|\])?$", re.MULTILINE)
+"""A test with this marker is in no tier, and runs only if the marker expression names it."""
+MARKERS = (QUICK_TIER, SLOW_TIER, LONG_TIER, EXTENDED)
+SLOW_MODULE = re.compile(r"^pytestmark = .*mark\.(slow|long)\b", re.MULTILINE)
 AREA_PARTS = {
     "store": ("msgstore", "storequeue", "broker", "amqp", "mqtt", "rolling_upgrade"),
     "outfeed": ("feed_log", "peerfeed", "innfeed"),
@@ -36,16 +31,21 @@ def is_quick_tier(config: pytest.Config) -> bool:
     return config.option.markexpr == QUICK_TIER
 
 
-def is_long_part(config: pytest.Config) -> bool:
-    return config.option.markexpr == LONG
+def tier_of(item: pytest.Item) -> str:
+    """Return the marker that is closest to a test: that of its case, its function or its file.
 
-
-def is_long(item: pytest.Item) -> bool:
-    return item.get_closest_marker(LONG) is not None
-
-
-def is_extended(item: pytest.Item) -> bool:
-    return item.get_closest_marker(EXTENDED) is not None
+    `long` and `extended` apply at any distance. `quick("id")` applies to the named cases, and makes the others slow.
+    """
+    marks = [mark for node in item.iter_parents() for mark in reversed(node.own_markers) if mark.name in MARKERS]
+    if any(mark.name == EXTENDED for mark in marks):
+        return EXTENDED
+    if long := [mark for mark in marks if mark.name == LONG_TIER]:
+        if not all(mark.args for mark in long):
+            raise pytest.UsageError(f'{item.nodeid}: the marker has no reason: write e.g. `long("a further seed")`')
+        return LONG_TIER
+    if marks and marks[0].args:
+        return QUICK_TIER if item.callspec.id in marks[0].args else SLOW_TIER
+    return marks[0].name if marks else QUICK_TIER
 
 
 def deselect(config: pytest.Config, items: list[pytest.Item], is_unwanted: Callable[[pytest.Item], bool]) -> None:
@@ -65,16 +65,8 @@ def mentions(text: str, area: str) -> bool:
     return re.search(rf"(?<![a-z])({words})s?(?![a-z])", text.lower()) is not None
 
 
-def may_have_quick_tests(name: str, source: str) -> bool:
-    if SLOW_MODULE.search(source):
-        return False
-    return not name.startswith(INTEGRATION) or "mark.quick" in source
-
-
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--area", help="run only the tests with this area in their path or name, such as router")
-    parser.addoption("--by-path", action="store_true", help="import only the files with the area in their path")
-    parser.addoption("--every", type=int, metavar="N", help="run only the first and every Nth test of each file")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -84,33 +76,32 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Skip importing a module that has none of the selected tests."""
+    """Spare the quick tier the import of hundreds of files that have no quick test."""
     if not is_quick_tier(config) or not collection_path.match("test_*.py"):
         return None
-    name = collection_path.relative_to(config.rootpath).as_posix()
-    if config.option.by_path and config.option.area and not mentions(name, config.option.area):
-        return True
-    return None if may_have_quick_tests(name, collection_path.read_text()) else True
+    source = collection_path.read_text()
+    return True if "mark.quick" not in source and SLOW_MODULE.search(source) else None
 
 
-def pytest_runtest_setup(item: pytest.Item) -> None:
-    for marker in item.iter_markers(LONG):
-        if not any([*marker.args, marker.kwargs.get("reason")]):
-            pytest.fail('the marker has no reason: write e.g. `pytest.mark.long("a further seed")`', pytrace=False)
+@pytest.hookimpl(wrapper=True)
+def pytest_pycollect_makeitem(name: str):
+    """Refuse a `quick` that names a case which the test lacks."""
+    items = yield
+    if isinstance(items, list) and items and (marker := items[0].get_closest_marker(QUICK_TIER)) and marker.args:
+        ids = [item.callspec.id for item in items]
+        if unknown := [each for each in marker.args if each not in ids]:
+            pytest.fail(f"{name} has no cases {unknown}: choose from {ids}", pytrace=False)
+    return items
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    for item in items:
-        if EXTERNAL_FIXTURES.intersection(item.fixturenames) or item.get_closest_marker("inn"):
-            item.add_marker(pytest.mark.external)
-        if is_long(item) or (item.nodeid.startswith(INTEGRATION) and not item.get_closest_marker("quick")):
-            item.add_marker(pytest.mark.slow)
+    tiers = {item: tier_of(item) for item in items}
+    for node in {node for item in items for node in item.iter_parents()}:
+        node.own_markers = [mark for mark in node.own_markers if mark.name not in MARKERS]
+    for item, tier in tiers.items():
+        item.add_marker(tier)
     if area := config.option.area:
         deselect(config, items, lambda item: not mentions(item.nodeid, area))
     if EXTENDED not in config.option.markexpr:
-        deselect(config, items, is_extended)
-    if step := config.option.every:
-        numbers = defaultdict(count)
-        omitted = {item for item in items if next(numbers[item.path]) % step}
-        deselect(config, items, omitted.__contains__)
+        deselect(config, items, lambda item: tiers[item] == EXTENDED)

@@ -50,7 +50,7 @@ def read(image, name, size):
         return file.read(size)
 
 
-@pytest.mark.slow_except("18")
+@pytest.mark.quick("18")
 @pytest.mark.parametrize("seed", range(20))
 def test_directory_image_does_not_see_later_changes(disk, seed):
     random = Random(seed)

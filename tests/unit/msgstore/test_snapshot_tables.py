@@ -33,7 +33,7 @@ async def fill(disk, removed=()):
         return describe(store)
 
 
-@pytest.mark.slow_except("dense")
+@pytest.mark.quick("dense")
 @pytest.mark.parametrize("removed", [(), NUMBERS[::7]], ids=["dense", "free slots"])
 async def test_start_reuses_the_tables(removed, monkeypatch):
     disk = PowerLossDisk()
@@ -50,7 +50,7 @@ async def test_start_reuses_the_tables(removed, monkeypatch):
         assert lost(store, [*range(6000, 7000), *NUMBERS[1::7]], SIZE) == []
 
 
-@pytest.mark.slow_except("damaged")
+@pytest.mark.quick("damaged")
 @pytest.mark.parametrize("fault", ["damaged", "truncated", "another hash"])
 async def test_entries_suffice_if_the_tables_are_of_no_use(fault):
     disk = PowerLossDisk()

@@ -88,7 +88,7 @@ def change_randomly(index, chance):
         index.checkpoint()
 
 
-@pytest.mark.slow_except("2")
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("seed", range(5))
 def test_summary_gives_the_same_index_as_a_scan(seed, monkeypatch):
     monkeypatch.setattr(summary, "MIN_SUMMARIZED_BYTES", 0)

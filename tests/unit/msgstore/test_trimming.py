@@ -182,7 +182,7 @@ async def interrupted_runs(seed, interrupt, first=1, step=1):
         yield disk, allowed, queues.storage
 
 
-@pytest.mark.slow_except("0-1")
+@pytest.mark.quick("0-1")
 @pytest.mark.parametrize("first", [1, 2, 3])
 @pytest.mark.parametrize("seed", long_except([0], range(2), "a further seed"))
 async def test_power_loss_at_any_operation_of_a_group_keeps_whole_commits(groups, no_threads, seed, first):
@@ -193,7 +193,7 @@ async def test_power_loss_at_any_operation_of_a_group_keeps_whole_commits(groups
         await check_recovery(disk.after_power_loss(random.Random(disk.operations)), allowed)
 
 
-@pytest.mark.slow_except("group-killed in the sync", "own syncs-reported")
+@pytest.mark.quick("group-killed in the sync", "own syncs-reported")
 @pytest.mark.parametrize("killed", [False, True], ids=["reported", "killed in the sync"])
 @pytest.mark.parametrize("members", [1, 100], ids=["group", "own syncs"])
 async def test_failed_sync_loses_nothing_although_the_next_process_sees_its_pages(
@@ -274,7 +274,7 @@ def checkpoint(queues):
     queues.indexes[NAMES[0]].checkpoint()
 
 
-@pytest.mark.slow_except(
+@pytest.mark.quick(
     "<lambda>-1",
     "checkpoint-1",
     "checkpoint-2",

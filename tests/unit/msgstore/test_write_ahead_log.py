@@ -80,7 +80,7 @@ async def test_power_loss_at_any_operation_of_a_recovery_loses_nothing():
     assert operation > 40
 
 
-@pytest.mark.slow_except("1", "2")
+@pytest.mark.quick("1", "2")
 @pytest.mark.parametrize("seed", range(5))
 async def test_random_commits_survive_a_power_loss(seed):
     allowed = []

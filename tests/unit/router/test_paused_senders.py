@@ -324,7 +324,7 @@ def test_threads_that_fill_each_others_queues_handle_every_message(place, length
 
 @everywhere
 @pytest.mark.parametrize("call", ["request", "send_confirmed"])
-@pytest.mark.slow_except("send_confirmed-process")
+@pytest.mark.quick("send_confirmed-process")
 def test_paused_thread_answers_its_recipient_while_its_producer_stays_paused(place, call):
     answers = []
 
@@ -365,7 +365,7 @@ def test_handler_that_asks_through_another_thread_gets_its_answers():
 
 
 @any_arrangement
-@pytest.mark.slow_except("('abc', 1)")
+@pytest.mark.quick("('abc', 1)")
 def test_senders_outside_a_cycle_pause_in_place_of_the_thread_that_ends_it(arrangement):
     answers = []
 

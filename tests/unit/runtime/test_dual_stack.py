@@ -13,7 +13,7 @@ def test_no_dual_stack_socket_is_created_unless_the_host_is_the_ipv6_wildcard(ho
     assert dualstack_socket(host, 0) is None
 
 
-@pytest.mark.external
+@pytest.mark.slow
 @pytest.mark.skipif(EVERYWHERE != "::", reason="this machine has no IPv6")
 @pytest.mark.parametrize("host", loopbacks())
 def test_dual_stack_socket_accepts_ipv4_and_ipv6_connections(host):
@@ -21,7 +21,7 @@ def test_dual_stack_socket_accepts_ipv4_and_ipv6_connections(host):
         listening.accept()[0].close()
 
 
-@pytest.mark.external
+@pytest.mark.slow
 @pytest.mark.skipif(EVERYWHERE != "::", reason="this machine has no IPv6")
 def test_dual_stack_socket_raises_os_error_for_a_port_in_use():
     port = free_port()

@@ -57,7 +57,7 @@ async def publish_with_amqp(core, body, transient):
     peer.transport.close()
 
 
-@pytest.mark.slow_except(
+@pytest.mark.quick(
     "classic-persistent",
     "classic-transient",
     "resource-persistent",

@@ -46,7 +46,7 @@ def fill_in_random_order(rng, hosts):
     return sum(kind.total_cost for kind in budget.kinds)
 
 
-@pytest.mark.slow_except("a")
+@pytest.mark.quick("a")
 @pytest.mark.parametrize("hosts", ["a", "ab", "abcd"])
 def test_admitted_state_stays_below_the_memory_alarm(hosts):
     rng = random.Random(hosts)

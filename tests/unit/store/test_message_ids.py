@@ -326,7 +326,7 @@ def test_marks_of_a_commit_do_not_grow_with_the_remembered_ids(monkeypatch):
     assert ids.problem(1)
 
 
-@pytest.mark.slow_except("100")
+@pytest.mark.quick("100")
 @pytest.mark.parametrize("batch", [1, 100])
 def test_estimate_covers_the_memory(batch):
     ids = MessageIds()

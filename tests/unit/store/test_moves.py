@@ -128,7 +128,7 @@ def after_next_write(core, action):
 
 
 # Every kind of move
-@pytest.mark.slow_except("stored-commit", "embedded-rejection", "logged-commit", "stored-rejection")
+@pytest.mark.quick("stored-commit", "embedded-rejection", "logged-commit", "stored-rejection")
 @either_move
 @pytest.mark.parametrize("body", [EMBEDDED, LOGGED, STORED], ids=["embedded", "logged", "stored"])
 async def test_move_is_atomic(core, prepare, body):
@@ -237,7 +237,7 @@ async def test_transient_message_that_is_paged_out_during_its_move_leaves_no_ent
 
 
 # Checkpoints
-@pytest.mark.slow_except("none-rejection", "always-commit")
+@pytest.mark.quick("none-rejection", "always-commit")
 @either_move
 @pytest.mark.parametrize("mode", ["always", "none"])
 async def test_checkpoints_before_and_after_the_record_do_not_split_a_move(core, prepare, mode):
@@ -283,7 +283,7 @@ async def test_trim_between_the_record_and_its_confirm_does_not_bring_the_messag
 
 
 # Queues that stop
-@pytest.mark.slow_except("first-commit", "source-rejection")
+@pytest.mark.quick("first-commit", "source-rejection")
 @either_move
 @pytest.mark.parametrize("name", ["source", "first"])
 async def test_move_is_completed_once_although_a_queue_crashes_before_its_commit(core, prepare, name):

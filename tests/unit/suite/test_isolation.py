@@ -11,7 +11,7 @@ import pytest
 from support.common.environment import TESTS
 from support.common.prerequisites import missing
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 PRINTS_ITS_NETWORK = """
 import socket, subprocess

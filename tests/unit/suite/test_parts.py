@@ -31,11 +31,10 @@ def collect(arguments):
     return set(re.findall(r"^tests/\S+::.*", result.stdout, re.MULTILINE))
 
 
-@pytest.mark.long("collects the suite several times; each run of CI also checks that it omits none of its own tests")
+@pytest.mark.long("collects the suite several times")
 @pytest.mark.timeout(900)
 def test_each_test_belongs_to_a_part_or_to_an_extended_target():
-    # The shell's variables only record which tests have run, and for how long.
-    stages = re.findall(r'make_stage "[^"]+" (.*)', re.sub(r" \$\w+", "", SCRIPT.read_text()))
+    stages = re.findall(r'(?:make|user)_stage "[^"]+" (.*)', SCRIPT.read_text())
     calls = [call for stage in stages for call in pytest_calls(*shlex.split(stage))]
     calls += [call for call in pytest_calls("test-extended") if "extended" in " ".join(call)]
     everything = collect(["tests", "-m", "extended or not extended"])
@@ -57,7 +56,7 @@ def test_wrong_argument_is_refused_with_the_valid_ones(arguments, problem):
     assert re.search(problem, result.stderr)
 
 
-@pytest.mark.external
+@pytest.mark.slow
 def test_failed_stage_ends_the_run_while_another_is_running(tmp_path):
     script = """
         set -euo pipefail
@@ -72,7 +71,7 @@ def test_failed_stage_ends_the_run_while_another_is_running(tmp_path):
     assert (tmp_path / "failures").read_text() == "[broken]\n"
 
 
-@pytest.mark.external
+@pytest.mark.slow
 @pytest.mark.parametrize(("job", "failures"), [("true", ""), ("false", "A background job has failed\n")])
 def test_outcome_of_a_job_is_known_after_the_shell_has_forgotten_its_status(tmp_path, job, failures):
     script = """

@@ -13,6 +13,7 @@ from support.suite.selection import QUICK_TIER
 pytestmark = pytest.mark.slow
 
 PASSES = "def test(): pass"
+SLOW = "pytestmark = pytest.mark.slow"
 SKIPS = {
     "test_passes.py": PASSES,
     "test_skips.py": "def test(): pytest.skip()",
@@ -45,8 +46,8 @@ def test_shards_run_each_quick_test_once_and_a_collection_error_fails_the_run(ru
     unit = {f"tests/unit/area{number}/test_{number}.py": PASSES for number in range(8)}
     others = {
         "tests/unit/test_broken.py": "raise ImportError",
-        "tests/integration/test_unmarked.py": PASSES,
-        "tests/integration/test_marked.py": f"@pytest.mark.quick\n{PASSES}\ndef test_unmarked(): pass",
+        "tests/integration/test_slow.py": f"{SLOW}\nraise ImportError",
+        "tests/integration/test_marked.py": f"{SLOW}\n@pytest.mark.quick\n{PASSES}\ndef test_unmarked(): pass",
     }
     result = run(unit | others, "-v", PARALLEL, "-m", QUICK_TIER)
     assert result.returncode == 1
@@ -89,31 +90,52 @@ def test_repeated_test_fails_the_run(run):
     assert listed("REPEATED", result) == ["test_twice.py::test"]
 
 
-def test_continued_run_has_the_other_tests_and_repeats_only_shortened_property_tests(run, tmp_path):
-    tests = """
-from hypothesis import given, strategies
-def test_property(): given(strategies.none())(lambda _: None)()
-def test_quick(): pass
-@pytest.mark.slow
-def test_slow(): pass
+@pytest.mark.parametrize(
+    ("tier", "expected"),
+    [
+        ("quick", "cases[1] marked unmarked"),
+        ("slow", "cases[2] inherits slow_case[1]"),
+        ("long", "long"),
+    ],
+)
+def test_closest_marker_gives_each_test_one_tier(run, tier, expected):
+    slow_file = """
+pytestmark = pytest.mark.slow
+def test_inherits(): pass
+@pytest.mark.quick
+def test_marked(): pass
+@pytest.mark.quick("1")
+@pytest.mark.parametrize("case", [1, 2])
+def test_cases(case): pass
+@pytest.mark.quick
+@pytest.mark.parametrize("case", [pytest.param(1, marks=pytest.mark.slow)])
+def test_slow_case(case): pass
 @pytest.mark.long("a further seed")
 def test_long(): pass
 @pytest.mark.extended
 def test_extended(): pass
 """
-    run({"test_a.py": tests}, "--numprocesses=1", "-m", QUICK_TIER, "--save-ran=ran", FEW_EXAMPLES="1")
-    result = run({}, "--numprocesses=1", "-m", "not long", "--already-ran=ran", "--save-ran=ran")
-    assert result.returncode == 0
-    assert listed("PASSED", result) == ["test_a.py::test_property", "test_a.py::test_slow"]
-    assert "with the earlier run, 3 of all 3" in result.stdout
-    assert re.findall(r"::test_(\w+)", (tmp_path / "ran").read_text()) == ["quick", "property", "slow"]
+    result = run({"test_a.py": slow_file, "test_b.py": "def test_unmarked(): pass"}, "-m", tier)
+    assert sorted(name.partition("::test_")[2] for name in listed("PASSED", result)) == expected.split()
 
 
-def test_continued_run_fails_if_a_test_is_in_neither_run(run, tmp_path):
-    (tmp_path / "ran").write_text("test_a.py::test")
-    result = run({f"test_{name}.py": PASSES for name in "abc"}, "--already-ran=ran", "--deselect=test_b.py")
-    assert result.returncode == 1
-    assert listed("NOT RUN", result) == ["test_b.py::test"]
+def test_quick_marker_with_an_unknown_case_is_refused(run):
+    test = "@pytest.mark.quick('3')\n@pytest.mark.parametrize('case', [1, 2])\ndef test(case): pass"
+    result = run({"test_a.py": test})
+    assert "test has no cases ['3']: choose from ['1', '2']" in result.stdout
+
+
+def test_files_of_a_group_share_a_worker(run):
+    names = [f"tests/integration/spark/test_{letter}.py" for letter in "abcdef"]
+    result = run(dict.fromkeys(names, PASSES), PARALLEL, "--dist=loadgroup", "-v")
+    workers = re.findall(r"^\[(gw\d)\] .*PASSED", result.stdout, re.MULTILINE)
+    assert workers == [workers[0]] * len(names)
+
+
+def test_longest_files_start_first(run):
+    files = dict.fromkeys(["test_a.py", "test_workloads.py"], PASSES)
+    result = run(files, "--numprocesses=1", "--dist=loadgroup", "--no-loadscope-reorder")
+    assert re.findall(r"^PASSED (\w+)", result.stdout, re.MULTILINE) == ["test_workloads", "test_a"]
 
 
 def test_extended_test_runs_on_request(run):
@@ -121,11 +143,10 @@ def test_extended_test_runs_on_request(run):
     assert listed("PASSED", result) == ["test_a.py::test"]
 
 
-def test_long_test_fails_without_a_reason(run):
-    files = {"test_a.py": f"@pytest.mark.long('a seed')\n{PASSES}", "test_b.py": f"@pytest.mark.long\n{PASSES}"}
-    result = run(files, "-m", "long")
-    assert listed("PASSED", result) == ["test_a.py::test"]
-    assert "the marker has no reason" in result.stdout
+def test_long_marker_without_a_reason_is_refused(run):
+    result = run({"test_a.py": f"@pytest.mark.long\n{PASSES}"})
+    assert result.returncode == pytest.ExitCode.USAGE_ERROR
+    assert "test_a.py::test: the marker has no reason" in result.stderr
 
 
 def test_area_selects_by_path_or_name(run):

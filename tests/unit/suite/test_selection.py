@@ -3,13 +3,14 @@
 import os
 import re
 import subprocess
+from pathlib import Path
 
 import pytest
 import yaml
 
 from support.common.environment import CHECKOUT, TESTS
 from support.common.releases import COMMITS, LAST_RELEASE
-from support.suite.scheduling import balance, group_seconds
+from support.suite.scheduling import LONGEST, balance, group_of
 from support.suite.selection import mentions
 
 
@@ -76,9 +77,19 @@ def test_area_matches_whole_words(nodeid, expected):
     assert mentions(nodeid, "store") is expected
 
 
-def test_file_without_a_recorded_time_starts_before_the_short_ones():
-    seconds = group_seconds(["short", "new", "long"], {"short": 5, "long": 500})
-    assert [name for name, _ in seconds.most_common()] == ["long", "new", "short"]
+def test_groups_that_start_first_exist():
+    groups = {Path(group_of(str(file.relative_to(CHECKOUT)))).stem for file in TESTS.rglob("test_*.py")}
+    assert set(LONGEST) <= groups
+
+
+def test_make_shows_few_targets_and_help_all_the_others():
+    def targets(goal):
+        printed = subprocess.check_output(["make", *goal], cwd=CHECKOUT, env={"PATH": os.environ["PATH"]}, text=True)
+        return set(re.findall(r"^  make (\S+)", printed, re.MULTILINE))
+
+    assert "help-all" in targets([])
+    assert len(targets([])) <= 15
+    assert targets(["help-all"]) > targets([]) | {"release"}
 
 
 def test_shards_get_equal_shares_of_the_measured_time():

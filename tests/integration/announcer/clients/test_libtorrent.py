@@ -11,7 +11,7 @@ from support.common.prerequisites import missing
 from support.peers import opentracker
 from support.peers.opentracker import run_opentracker
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 
 def is_downloaded(directory, torrent):

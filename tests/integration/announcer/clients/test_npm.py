@@ -8,7 +8,7 @@ from support.common.prerequisites import missing
 from support.peers import npm_tracker
 from support.peers.npm_tracker import npm_announce, run_npm_tracker
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

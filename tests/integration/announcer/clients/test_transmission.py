@@ -10,7 +10,7 @@ from support.common.ports import free_port
 from support.common.prerequisites import missing
 from support.common.processes import Running
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("scheme", ["http", "udp"])

@@ -8,6 +8,8 @@ import pytest
 
 from forebay.announcer.frontends.datagram_batch import MAX_PACKET_BYTES, MAX_PACKETS, DatagramBatch
 
+pytestmark = pytest.mark.slow
+
 
 class BatchServer:
     """A server's batch, and clients that each have an address of their own."""
@@ -31,7 +33,7 @@ class BatchServer:
         return client
 
 
-@pytest.fixture(params=["127.0.0.1", "0.0.0.0", pytest.param("::", marks=pytest.mark.external)])
+@pytest.fixture(params=["127.0.0.1", "0.0.0.0", pytest.param("::", marks=pytest.mark.slow)])
 def server(request):
     with ExitStack() as stack:
         yield BatchServer(stack, request.param)

@@ -20,6 +20,7 @@ from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
 PEERS = UpstreamResponse(1800.0, V4)
 QUERY = b"info_hash=" + padded_id("torrent") + b"&peer_id=" + padded_id("peer") + b"&port=1&left=1"
 
@@ -107,7 +108,7 @@ async def test_waiting_clients_are_answered_at_shutdown(announcer):
     assert (await call)[b"interval"] == 60
 
 
-@pytest.mark.parametrize("address", ["0.0.0.0", pytest.param("::", marks=pytest.mark.external)])
+@pytest.mark.parametrize("address", ["0.0.0.0", pytest.param("::", marks=pytest.mark.slow)])
 async def test_udp_response_is_sent_from_the_request_destination_address(announcer, address):
     await announcer.tracker.listen(address)
     loop = asyncio.get_running_loop()

@@ -11,6 +11,7 @@ from support.announcer.swarms import make_announce_handler, padded_id
 from support.common.prerequisites import missing
 from support.peers.opentracker import lacking, run_opentracker
 
+pytestmark = pytest.mark.slow
 HASH = "info_hash=" + padded_id("torrent").decode()
 QUERY = f"{HASH}&peer_id={padded_id('peer').decode()}&port=6881&left=1"
 TARGETS = [
@@ -36,7 +37,6 @@ def test_announcer_accepts_nonstandard_request_variants(request_text):
     assert is_answered(protocol.receive(request_text.encode(), 0.0))
 
 
-@pytest.mark.external
 async def test_opentracker_accepts_the_same_nonstandard_request_variants():
     if reason := lacking():
         missing(reason)

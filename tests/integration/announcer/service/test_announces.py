@@ -12,6 +12,8 @@ from support.announcer.announce_requests import announce, client_announce, get, 
 from support.announcer.trackers import V4
 from support.common.eventually import eventually
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def server(make_announcer):
@@ -36,7 +38,6 @@ async def udp_announce(port, torrent, peer, own_port, ip=bytes(4)):
             return (await loop.sock_recv(sock, 2048))[20:]
 
 
-@pytest.mark.slow
 async def test_http_udp_and_grpc_clients_find_each_other(server):
     await announce(server, peer="over-http", port=1001)
     assert await udp_announce(server.port, "torrent", "over-udp", 1002) == bytes([127, 0, 0, 1, 3, 233])

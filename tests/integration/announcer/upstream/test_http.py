@@ -20,6 +20,7 @@ from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.ports import free_port, loopbacks
 
+pytestmark = pytest.mark.slow
 GOOD = UpstreamResponse(900.0, V4, b"", 3, 4)
 
 
@@ -195,7 +196,6 @@ async def test_closing_the_http_client_closes_idle_connections(tracker):
     await eventually(lambda: tracker.open == 0)
 
 
-@pytest.mark.external
 @pytest.mark.skipif("::1" not in loopbacks(), reason="needs IPv6")
 async def test_http_announce_succeeds_over_ipv6(http):
     tracker = HttpTracker()

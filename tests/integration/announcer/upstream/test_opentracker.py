@@ -14,7 +14,7 @@ from support.announcer.dispatcher_harness import announce, padded_id, spec
 from support.common.prerequisites import missing
 from support.peers.opentracker import lacking, run_opentracker
 
-pytestmark = pytest.mark.external
+pytestmark = pytest.mark.slow
 
 UNKNOWN = "unknown"
 

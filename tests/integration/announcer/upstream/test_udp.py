@@ -15,6 +15,7 @@ from support.common.fake_clock import FakeClock
 from support.common.open_files import open_files
 from support.common.ports import free_port, loopbacks
 
+pytestmark = pytest.mark.slow
 GOOD = UpstreamResponse(900.0, V4, b"", 3, 4)
 NO_ID = UpstreamFailure(FailureCause.FAILURE_REASON, "unknown connection id")
 
@@ -189,7 +190,6 @@ async def test_closing_the_udp_client_fails_in_flight_announces(udp_tracker):
     assert (await pending).cause is FailureCause.CONNECTION_LOST
 
 
-@pytest.mark.external
 @pytest.mark.skipif("::1" not in loopbacks(), reason="needs IPv6")
 async def test_udp_response_over_ipv6_is_parsed_as_ipv6_peers(udp):
     tracker = UdpTracker()

@@ -13,8 +13,6 @@ from forebay.client.conduit import ConduitNodeSettings, Node, SamplesLostError
 from forebay.protocols.conduit.unmatched import UNREAD
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 URI = "/plant/oven"
 
 

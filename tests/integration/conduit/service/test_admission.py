@@ -2,14 +2,10 @@
 
 import time
 
-import pytest
-
 from forebay.protocols.conduit.session.identity import PEER_ID
 from forebay.protocols.conduit.wire.encoder import encode
 from forebay.protocols.conduit.wire.locators import Locator
 from support.common.eventually import eventually
-
-pytestmark = pytest.mark.quick
 
 REMOTE = [("192.0.2.7", 7448), ("::ffff:192.0.2.7", 7448, 0, 0), Locator("tcp", "2001:db8::7", 7448)]
 LOCAL = [("127.0.0.2", 7448), ("::ffff:127.0.0.1", 7448, 0, 0), Locator("tcp", "::1", 7448)]

@@ -11,6 +11,8 @@ from integration.conduit.service.waiting import wait_for_peers
 from support.common.eventually import eventually
 from support.conduit.queries import run_query
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def node_pair(make_node):

@@ -12,8 +12,6 @@ from forebay.protocols.conduit.wire.extras import Extra
 from integration.conduit.service.waiting import numbered
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 URI = "/edge/oven/set"
 
 

@@ -13,7 +13,7 @@ from forebay.spill.redis.session import Channel
 from integration.conduit.service.waiting import numbered, wait_for_declaration
 from support.common.eventually import eventually
 
-pytestmark = [pytest.mark.quick, pytest.mark.usefixtures("long_redis_timeouts")]
+pytestmark = pytest.mark.usefixtures("long_redis_timeouts")
 
 URI, PERSISTENT_URI, OTHER_URI = "/plant/press/force", "/maps/floor", "/office/door"
 SAMPLE = b"the sample that must be stored"

@@ -19,6 +19,8 @@ from support.common.ports import free_port
 from support.conduit.command_options import PUB, SUB
 from support.conduit.devices import SHARED, key_of, with_devices
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def plant(make_node):

@@ -19,7 +19,7 @@ from support.peers.valkey import run_small_valkey
 
 URI = "/plant/press/force"
 FIXTURE = Path(__file__).parents[3] / "data" / "conduit-durable-v1.json"
-pytestmark = pytest.mark.usefixtures("long_redis_timeouts")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
 
 
 @pytest.fixture

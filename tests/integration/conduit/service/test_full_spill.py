@@ -15,7 +15,7 @@ from support.conduit.readings import consume, pack_node, readings
 URI = "/plant/camera"
 SIZE = 10_000
 BUFFERED = BUFFER_BYTES // SIZE
-pytestmark = pytest.mark.usefixtures("long_redis_timeouts")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from support.common.eventually import eventually
 from support.conduit.readings import consume, pack_node, readings
 
 URI = "/plant/press"
-pytestmark = pytest.mark.usefixtures("long_redis_timeouts")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
 
 
 @pytest.fixture
@@ -68,7 +68,6 @@ async def test_unclear_removal_is_refused(client, limits, given, message):
     assert not await client.subscriptions()
 
 
-@pytest.mark.slow
 async def test_default_subscription_is_not_limited_by_count(press, client, attach):
     await client.create_subscription("archive", URI)
     publisher = await (await attach(press)).publisher(URI)
@@ -77,7 +76,6 @@ async def test_default_subscription_is_not_limited_by_count(press, client, attac
     assert (await client.subscription("archive")).samples == 110_000
 
 
-@pytest.mark.slow
 async def test_packing_unblocks_a_subscription_at_its_limit_in_redis(press, client, attach, valkey):
     await client.create_subscription("archive", URI, max_stored_bytes=50_000)
     publisher = await (await attach(press)).publisher(URI)

@@ -13,8 +13,6 @@ from forebay.common.errors import FailedPreconditionError, InternalError, NotFou
 from integration.conduit.service.fake_pod import FakePod
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.fixture
 def start(stack, monkeypatch):

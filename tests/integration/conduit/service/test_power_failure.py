@@ -12,7 +12,7 @@ from support.peers.valkey import run_valkey
 from support.spill.acl import documented_user
 from support.spill.observed_disk import ObservedDisk
 
-pytestmark = [pytest.mark.slow, pytest.mark.external, pytest.mark.usefixtures("long_redis_timeouts")]
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
 
 URI = "/plant/press/force"
 

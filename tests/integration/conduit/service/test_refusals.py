@@ -7,8 +7,6 @@ from forebay.protocols.conduit.declarations.events import DeclarationChange, Dec
 from integration.conduit.service.waiting import wait_for_declaration
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.quick
-
 
 @pytest.mark.parametrize("is_embedded", [False, True])
 async def test_refused_subscriber_is_logged_by_its_client(make_node, attach, outside, caplog, is_embedded):

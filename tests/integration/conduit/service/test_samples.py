@@ -15,6 +15,7 @@ from integration.conduit.service.waiting import (
 from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy
 
+pytestmark = pytest.mark.slow
 URI = "/plant/press/force"
 
 

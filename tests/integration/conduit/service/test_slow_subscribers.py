@@ -17,6 +17,7 @@ from support.common.direct import insecure_channel
 from support.common.eventually import eventually
 from support.conduit.calls import attached
 
+pytestmark = pytest.mark.slow
 URI = "/plant/press/force"
 
 

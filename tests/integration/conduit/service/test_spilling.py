@@ -14,6 +14,7 @@ from support.common.eventually import eventually
 from support.common.harness import NAMESPACE
 from support.spill.damage import on_keys
 
+pytestmark = pytest.mark.slow
 URI = "/plant/press/force"
 SMALL = [{"window": {"samples": 8}}]
 EDGE = {"queue_samples": 4, "conduits": (ConduitSettings(window_samples=8),)}

@@ -13,8 +13,6 @@ from support.common.direct import insecure_channel
 from support.conduit.calls import attached
 from support.conduit.queries import run_query
 
-pytestmark = pytest.mark.quick
-
 URI = "/plant/press/force"
 PATIENCE = 120
 """Seconds that outlast a busy machine."""

@@ -19,7 +19,6 @@ from support.conduit.simulated_network import numbered
 from support.peers.valkey import run_valkey
 
 URI = "/fleet/stop"
-pytestmark = pytest.mark.quick
 
 
 async def result(value):
@@ -88,7 +87,6 @@ async def test_healthy_device_gets_each_command_once_and_the_other_loses_them(hu
 
 
 @pytest.mark.slow
-@pytest.mark.external
 @pytest.mark.usefixtures("long_redis_timeouts")
 @pytest.mark.parametrize("hub", ["spilling"], indirect=True)
 async def test_spilled_samples_do_not_wait_for_a_skipped_device(hub, start_device):

@@ -9,6 +9,8 @@ from integration.conduit.service.waiting import wait_for_recovery
 from support.common.eventually import eventually
 from support.common.ports import free_port
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def no_grace(monkeypatch):
@@ -74,7 +76,6 @@ async def test_another_pod_of_the_resource_is_reported_until_it_runs(make_node, 
     await until_unreachable(first)
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("long_redis_timeouts")
 async def test_absent_gateway_is_reported_once(make_node, attach, valkey):
     gateway = make_node("gateway", redis=valkey.url)

@@ -10,6 +10,7 @@ from forebay.outfeed.incoming.dates import DAY_MS
 from support.outfeed.articles import Article, compose_article
 from support.outfeed.nntp import NntpSender
 
+pytestmark = pytest.mark.slow
 DAYS = ["%a, %d %b %Y", "%a %d %b %Y", "%A, %d %B %Y", "%d %b. %y", "%d%b%Y", "(a (b)) %a (c) , %d (d) %b (e\\)) %Y"]
 DAYS += ["Tag, %d %b %Y", "%d\r\n\t%b\t%Y", "%d-%b-%y", "%Y-%m-%d", "%b %d %Y", "31 Feb %Y"]
 TIMES = ["%H:%M:%S", "%H:%M", "1:2:3", "%H : %M : %S", "%H:%M(c):%S", "24:00:00", "%H:60", "%H.%M.%S"]
@@ -74,7 +75,6 @@ def accepts(article: Article) -> bool:
     return date_ms is not None and 0 <= time.time() * 1000 - date_ms < 4 * DAY_MS
 
 
-@pytest.mark.inn
 async def test_articles_get_the_same_verdict_as_from_innd(inn):
     articles = odd_articles()
     async with NntpSender(inn.port) as sender:

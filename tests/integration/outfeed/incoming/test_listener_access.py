@@ -23,6 +23,7 @@ from support.outfeed.articles import compose_article
 from support.outfeed.nntp import NntpSender
 from support.outfeed.recording_intake import RecordingIntake, takethis
 
+pytestmark = pytest.mark.slow
 new_event_loop = uvloop.new_event_loop
 CA = CertificateAuthority()
 ARTICLE = compose_article("one")
@@ -225,7 +226,6 @@ def test_invalid_secret_is_reported_on_its_field_without_its_value(changes, fiel
     assert "hidden" not in violation.description
 
 
-@pytest.mark.inn
 async def test_innfeed_logs_in_and_delivers_an_article(serving, intake, inn_sender):
     inn_sender.spool([ARTICLE])
     inn_sender.settings = 'username: feeder\npassword: "two words"\n'

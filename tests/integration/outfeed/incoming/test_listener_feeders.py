@@ -18,6 +18,7 @@ from support.common.eventually import eventually
 from support.outfeed.nntp import NntpSender
 from support.outfeed.recording_intake import RecordingIntake, articles, takethis
 
+pytestmark = pytest.mark.slow
 new_event_loop = uvloop.new_event_loop
 
 

@@ -8,7 +8,7 @@ from forebay.outfeed.incoming.intake import CheckResult, IntakeResult, Verdict
 from forebay.outfeed.incoming.listener import Listener, ListenerSettings
 from support.outfeed import corpus
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 
 class Collector:

@@ -7,7 +7,7 @@ from integration.outfeed.sending.polled import polled_connection, wait_closed, w
 from support.outfeed.articles import without_path
 from support.outfeed.recording_feed import RecordingFeed, article, tokens
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 # On asyncio's own loop: a program that uvloop starts inherits the far ends of its own pipes and passes them on. innd,
 # which stays behind when the script that started it ends, would keep them open, and the script never seems to end.

@@ -15,7 +15,7 @@ from support.common.ports import free_port
 from support.outfeed.recording_feed import RecordingFeed, article, tokens
 from support.peers.nnrpd import PASSWORD, USER, Nnrpd
 
-pytestmark = pytest.mark.inn
+pytestmark = pytest.mark.slow
 
 COUNT = 20
 

@@ -9,6 +9,8 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.router.threads import Inbox
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("others", [{}, {"maxThreads": -1}], ids=["valid", "beside an invalid field"])
 async def test_a_change_of_domains_closes_a_link_that_is_no_longer_admitted(make_router, others):

@@ -17,6 +17,8 @@ from support.store.hub import (
     restart_quickly,
 )
 
+pytestmark = pytest.mark.slow
+
 
 class InjectedFault(Exception):  # noqa: N818
     """An unexpected error."""

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Installs the programs that `make test-all` and the test cluster use. Needs Debian 12 and root.
+# Installs the programs that the slow and long tests and the test cluster use. Needs Debian 12 and root.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 

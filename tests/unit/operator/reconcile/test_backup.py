@@ -104,7 +104,7 @@ async def test_resource_that_starts_no_job_says_why_and_alerts_unless_suspended(
     assert (env.state, env.jobs) == (state, [])
 
 
-@pytest.mark.slow_except("storage0-s3://backups", "storage2-gs://backups")
+@pytest.mark.quick("storage0-s3://backups", "storage2-gs://backups")
 @pytest.mark.parametrize("location", ["s3://backups", "gs://backups", "abfss://backups@shop.dfs.core.windows.net"])
 @pytest.mark.parametrize(
     "storage",

@@ -80,7 +80,7 @@ async def test_config_stored_concurrently_by_another_operator_is_not_overwritten
     assert stored(running) == (100, {"east", "west", "third"})
 
 
-@pytest.mark.slow_except("''")
+@pytest.mark.quick("''")
 @pytest.mark.parametrize("content", ["", "0", "x", "9" * 40, "-1"], ids=repr)
 async def test_invalid_stored_revision_is_repaired_even_if_no_pod_reports_one(running, content):
     """Otherwise a pod would start unconfigured and never receive a configuration."""

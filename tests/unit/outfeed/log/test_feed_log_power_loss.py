@@ -151,7 +151,7 @@ async def test_confirmed_records_survive_a_power_loss_at_every_operation(seed):
         await assert_recovered(disk.after_power_loss(rng), state, exact=rng is None)
 
 
-@pytest.mark.slow_except("24-4", "24-None", "30-4", "60-4", "66-4")
+@pytest.mark.quick("24-4", "24-None", "30-4", "60-4", "66-4")
 @pytest.mark.parametrize("seed", [None, 4])
 @pytest.mark.parametrize("first_crash", range(12, 72, 6))
 async def test_power_loss_during_recovery_loses_no_confirmed_record(first_crash, seed):
@@ -214,7 +214,7 @@ async def test_records_that_a_restart_has_recovered_after_a_kill_survive_a_power
     assert crash_at > 8
 
 
-@pytest.mark.slow_except("killed")
+@pytest.mark.quick("killed")
 @pytest.mark.parametrize("killed", [False, True], ids=["stopped", "killed"])
 async def test_what_a_restart_finds_after_any_failed_sync_survives_a_power_loss(killed):
     for fail_at in count(1):

@@ -207,7 +207,7 @@ async def test_dropped_entries_of_a_lost_data_directory_do_not_affect_new_articl
     assert await peer.send_all() == FIRST
 
 
-@pytest.mark.slow_except("0-some expire", "6-some expire", "12-some expire", "6-none expires")
+@pytest.mark.quick("0-some expire", "6-some expire", "12-some expire", "6-none expires")
 @pytest.mark.parametrize("expired", [range(SIZE, 2 * SIZE), range(0)], ids=["some expire", "none expires"])
 @pytest.mark.parametrize("turns", range(0, 20, 2))
 async def test_compaction_during_an_audit_loses_and_duplicates_no_article(peer, turns, expired):

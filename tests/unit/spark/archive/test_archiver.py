@@ -50,7 +50,7 @@ def fault(step, ledger, output):
     }[step]
 
 
-@pytest.mark.slow_except(
+@pytest.mark.quick(
     "delta-verify",
     "delta-commit",
     "delta-reply to the commit",

@@ -106,7 +106,7 @@ def test_commit_that_a_checkpoint_has_kept_is_not_added_twice(table, job, ledger
     assert not any('"add"' in file.read_text() for file in later)  # a streaming reader would get the row again
 
 
-@pytest.mark.slow_except("True")
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("is_merged", [False, True])
 def test_delete_that_a_checkpoint_hides_is_repeated(table, job, ledger, is_merged):
     commit_rows(table, ledger, [1, 2])
@@ -231,7 +231,7 @@ def test_overwritten_deletion_is_repeated(table, ledger, tmp_path):
     assert positions(table) == [0, 2]
 
 
-@pytest.mark.slow_except("; -- odd rows")
+@pytest.mark.quick("; -- odd rows")
 @pytest.mark.parametrize("ending", ["", " -- odd rows", "; -- odd rows"])
 def test_deletion_that_an_optimize_overwrites_is_repeated_without_later_messages(table, ledger, ending):
     commit_rows(table, ledger, [1, 2])

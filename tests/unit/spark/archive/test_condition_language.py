@@ -137,7 +137,7 @@ def test_unchecked_condition_in_the_log_is_applied_only_if_deltalake_has_written
         logged(ENGINE, "n / 2 = 1", rows)
 
 
-@pytest.mark.slow_except("code <> 42")
+@pytest.mark.quick("code <> 42")
 @pytest.mark.parametrize(("condition", "remedy"), DOUBTFUL, ids=[each[0] for each in DOUBTFUL])
 def test_row_that_spark_would_not_select_stops_the_deletion(tmp_path, condition, remedy):
     create_differing(tmp_path)

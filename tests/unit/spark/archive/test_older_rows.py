@@ -83,7 +83,7 @@ def test_nulls_beyond_the_limit_are_counted_without_their_bodies(tmp_path, caplo
     assert "finds null in 2 rows from before the column Customer" in caplog.text
 
 
-@pytest.mark.slow_except("null")
+@pytest.mark.quick("null")
 @pytest.mark.parametrize(
     ("first", "condition", "is_merged"),
     [

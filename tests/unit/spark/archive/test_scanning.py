@@ -73,7 +73,7 @@ def test_random_condition_has_the_same_effect_in_tasks(tmp_path, caplog, seed):
         assert run(FakeExecutors()) == run()
 
 
-@pytest.mark.slow_except("rows")
+@pytest.mark.quick("rows")
 @pytest.mark.parametrize(
     ("condition", "limit", "expected"),
     [
@@ -115,7 +115,7 @@ class CancellingExecutors(FakeExecutors):
         return super().__call__(tasks)
 
 
-@pytest.mark.slow_except("by a column")
+@pytest.mark.quick("by a column")
 @pytest.mark.parametrize(
     "condition",
     [

@@ -116,7 +116,7 @@ def test_jobs_continue_after_delta_spark_has_dropped_a_feature_or_set_properties
     check_jobs_continue(Destination.open(Location.of(tmp_path / name), None))
 
 
-@pytest.mark.slow_except("inCommitTimestamp-True")
+@pytest.mark.quick("inCommitTimestamp-True")
 @pytest.mark.parametrize(
     ("feature", "is_droppable"),
     [

@@ -98,7 +98,7 @@ async def test_dead_letter_is_delayed_by_its_exchange(delayed):
     assert await delayed.contents("then") == [b"letter"]
 
 
-@pytest.mark.slow_except("0", "soon")
+@pytest.mark.quick("0", "soon")
 @pytest.mark.parametrize("value", ["0", "-5", "soon", "true", "nan", "1e99"])
 async def test_unusable_delay_is_no_delay(delayed, value):
     await bind(delayed, "later", "then")

@@ -146,7 +146,7 @@ async def test_oldest_letters_give_way_when_space_runs_out(core, has_full_target
     assert "4 older ones were dropped" in warning.message
 
 
-@pytest.mark.slow_except("True-in the message store")
+@pytest.mark.quick("True-in the message store")
 @pytest.mark.parametrize("size", [1000, 10_000], ids=["in the index", "in the message store"])
 @pytest.mark.parametrize("restarts", [False, True])
 async def test_letters_of_the_largest_source_give_way_first(core, monkeypatch, size, restarts):

@@ -100,7 +100,7 @@ def test_sparse_numbers_leave_a_bounded_number_of_marks(ordered, max_marks):
     assert len(restarted(marks).known_numbers(b"p", latest, range(2048))) == 2048
 
 
-@pytest.mark.slow_except("0-600-limit0", "0-600-limit1")
+@pytest.mark.quick("0-600-limit0", "0-600-limit1")
 @pytest.mark.parametrize("limit", [(publisher_sequences, "REMEMBERED_RUNS", 20), (gaps, "MAX_GAPS", 44)])
 @pytest.mark.parametrize("span", [600, 1 << 60])
 @pytest.mark.parametrize("seed", range(3))

@@ -6,7 +6,7 @@ from support.store.worker_fleet import fleet as fleet
 
 
 @pytest.mark.parametrize("spec", [{}, {"single_active_consumer": True}, {"delivery_limit": 2}], ids=str)
-@pytest.mark.slow_except("{}")
+@pytest.mark.quick("{}")
 async def test_job_is_lost_and_then_moves_at_half_of_its_remaining_time(fleet, spec):
     gone = await fleet.begin("a1", ttl_ms=10_000, **spec)
     other = await fleet.add()

@@ -136,7 +136,7 @@ async def test_restart_continues_each_key_with_its_first_message(queues, clean):
     await queues.worker().expect("a2 b1")
 
 
-@pytest.mark.slow_except("2-4-full target", "3-1-no target")
+@pytest.mark.quick("2-4-full target", "3-1-no target")
 @pytest.mark.parametrize("targets", [[], [queue("failed", **FULL)]], ids=["no target", "full target"])
 @pytest.mark.parametrize(
     ("disposition", "reason"), [(REJECT, pb.DEATH_REASON_REJECTED), (REQUEUE, pb.DEATH_REASON_DELIVERY_LIMIT)]
@@ -174,7 +174,7 @@ async def test_waiting_dead_letter_is_not_delivered_after_a_restart(queues, monk
     await queues.worker().expect("a1 b2")
 
 
-@pytest.mark.slow_except("changed-crashed", "changed-full", "set-missing")
+@pytest.mark.quick("changed-crashed", "changed-full", "set-missing")
 @pytest.mark.parametrize("target", ["crashed", "full", "missing"])
 @pytest.mark.parametrize("before", ["", "header:other"], ids=["set", "changed"])
 async def test_waiting_dead_letter_gets_no_turn_under_a_new_key(queues, monkeypatch, target, before):
@@ -424,7 +424,7 @@ async def test_client_that_polls_finds_a_key_behind_a_long_backlog(queues):
     assert pb.Message.FromString(holder.batch[0].contents[0]).body == b"d0"
 
 
-@pytest.mark.slow_except(
+@pytest.mark.quick(
     "dead letter-purged", "no dead letters-rejected", "waiting dead letter-dropped", "waiting dead letter-expired"
 )
 @pytest.mark.parametrize("way", ["expired", "dropped", "purged", "rejected"])

@@ -145,7 +145,7 @@ async def test_consumer_that_grants_no_more_credit_is_a_stall(jobs):
     assert (await jobs.status()).stall == stall.NOT_TAKING
 
 
-@pytest.mark.slow_except("slow", "slow with no_ack")
+@pytest.mark.quick("slow", "slow with no_ack")
 @pytest.mark.parametrize("start", [None, {}, {"no_ack": True}], ids=["no consumer", "slow", "slow with no_ack"])
 async def test_backlog_is_no_stall(jobs, start):
     await jobs.publish(b"first", b"second")

@@ -18,7 +18,7 @@ from support.store.worker_fleet import BREAKS
 fleet = worker_fleet.fleet
 
 
-@pytest.mark.slow_except("{'delivery_limit': 1}-restart", "{'ordering_key': '', 'max_priority': 2}-crash")
+@pytest.mark.quick("{'delivery_limit': 1}-restart", "{'ordering_key': '', 'max_priority': 2}-crash")
 @pytest.mark.parametrize("how", BREAKS)
 @pytest.mark.parametrize("spec", [{}, {"delivery_limit": 1}, {"ordering_key": "", "max_priority": 2}], ids=str)
 async def test_jobs_return_to_their_workers_in_whatever_order_those_reconnect(fleet, how, spec):
@@ -36,7 +36,7 @@ async def test_jobs_return_to_their_workers_in_whatever_order_those_reconnect(fl
     assert fleet.status("jobs").counters.acked == 4
 
 
-@pytest.mark.slow_except("True-restart")
+@pytest.mark.quick("True-restart")
 @pytest.mark.parametrize("how", BREAKS)
 @pytest.mark.parametrize("is_paged_out", [False, True])
 async def test_returned_job_counts_toward_the_prefetch_and_uses_no_attempt(fleet, how, is_paged_out):
@@ -53,7 +53,7 @@ async def test_returned_job_counts_toward_the_prefetch_and_uses_no_attempt(fleet
     assert [(run.body, run.deliveries) for run in worker.runs] == [(b"a1", 0), (b"a1", 1)]
 
 
-@pytest.mark.slow_except("restart")
+@pytest.mark.quick("restart")
 @pytest.mark.parametrize("how", ["cut", "restart", "crash"])
 async def test_job_is_lost_before_another_worker_gets_it_and_keeps_its_key_until_then(fleet, how):
     gone = await fleet.begin("a1 a2")
@@ -120,7 +120,7 @@ async def test_late_worker_gets_its_job_back_if_nobody_has_had_it(fleet, spec):
     assert (worker.names, other.names, fleet.left) == ("a1", "", 0)
 
 
-@pytest.mark.slow_except("0-crash", "0-long cut", "0-nothing", "5-long cut", "5-restart")
+@pytest.mark.quick("0-crash", "0-long cut", "0-nothing", "5-long cut", "5-restart")
 @pytest.mark.parametrize("then", ["nothing", "cut", "long cut", "restart", "crash"])
 @pytest.mark.parametrize("limit", [0, 5])
 async def test_late_result_frees_no_key_that_another_worker_is_running(fleet, then, limit):
@@ -138,7 +138,7 @@ async def test_late_result_frees_no_key_that_another_worker_is_running(fleet, th
     assert not late.tracker.expects_jobs
 
 
-@pytest.mark.slow_except("1-0-False-crash", "2-0-True-crash", "5-1-False-restart")
+@pytest.mark.quick("1-0-False-crash", "2-0-True-crash", "5-1-False-restart")
 @pytest.mark.parametrize("how", ["restart", "crash"])
 @pytest.mark.parametrize("late_is_first", [True, False])
 @pytest.mark.parametrize(("limit", "failures"), [(1, 0), (2, 0), (3, 0), (5, 1)])
@@ -194,7 +194,7 @@ async def test_results_that_follow_a_contested_job_still_settle_their_messages(f
     assert (sorted(f"{worker.names} {other.names}".split()), fleet.left) == (["a1", "a2", "a3", "b1"], 1)
 
 
-@pytest.mark.slow_except("False-restart", "True-crash")
+@pytest.mark.quick("False-restart", "True-crash")
 @pytest.mark.parametrize("how", ["restart", "crash"])
 @pytest.mark.parametrize("is_hung", [False, True])
 async def test_ack_timeout_pauses_while_a_contested_job_cannot_be_settled(fleet, how, is_hung):
@@ -275,7 +275,7 @@ async def test_key_runs_again_in_order_after_a_volume_snapshot_is_restored(fleet
     assert (worker.names, fleet.left) == ("a1 a2 a1 a2", 1)
 
 
-@pytest.mark.slow_except("0-running", "5.0-stopped")
+@pytest.mark.quick("0-running", "5.0-stopped")
 @pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
 @pytest.mark.parametrize("absence", [0, RESERVATION_SECONDS])
 async def test_worker_that_has_missed_the_loss_of_its_result_does_not_settle_the_next_delivery(
@@ -328,7 +328,7 @@ async def test_key_ends_in_order_after_a_crash_has_lost_an_acknowledgement(fleet
     assert (second.names, fleet.left) == ("a2" if first_returns else "a2 a1 a2", 0)
 
 
-@pytest.mark.slow_except("crash")
+@pytest.mark.quick("crash")
 @pytest.mark.parametrize("how", BREAKS)
 async def test_reconnecting_does_not_extend_the_ack_timeout(fleet, how):
     worker = await fleet.begin("a1", ack_timeout_ms=60_000)
@@ -341,7 +341,7 @@ async def test_reconnecting_does_not_extend_the_ack_timeout(fleet, how):
     assert worker.session.failure.reason == "ACK_TIMEOUT"
 
 
-@pytest.mark.slow_except("strict order-restart")
+@pytest.mark.quick("strict order-restart")
 @pytest.mark.parametrize("how", ["cut", "restart"])
 @pytest.mark.parametrize(
     ("spec", "start"),

@@ -205,7 +205,7 @@ class WorkersModel:
         assert not any(worker.tracker.expects_jobs for worker in self.fleet.workers)
 
 
-@pytest.mark.slow_except("1")
+@pytest.mark.quick("1")
 @pytest.mark.parametrize("seed", long_except(range(len(LIMITS)), range(30 * SCALE), "a further seed"))
 async def test_each_job_runs_once_and_in_order(seed):
     fleet = Fleet()

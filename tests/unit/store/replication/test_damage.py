@@ -86,7 +86,7 @@ async def collect_garbage(queue):
     await asyncio.sleep(5)
 
 
-@pytest.mark.slow_except("expire-5000", "reject-5000", "get-100", "collect_garbage-5000", "read_range-5000")
+@pytest.mark.quick("expire-5000", "reject-5000", "get-100", "collect_garbage-5000", "read_range-5000")
 @pytest.mark.parametrize(
     ("read", "size"),
     [
@@ -265,7 +265,7 @@ async def settled(world):
     await world.check_replicas()
 
 
-@pytest.mark.slow_except("5000")
+@pytest.mark.quick("5000")
 @pytest.mark.parametrize("size", [BODY, ENTRY])
 def test_replicas_that_are_damaged_in_different_records_at_the_start_repair_each_other(size):
     async def run(world):
@@ -343,7 +343,7 @@ async def drain(queue):
         pass
 
 
-@pytest.mark.slow_except("100-False", "5000-True")
+@pytest.mark.quick("100-False", "5000-True")
 @pytest.mark.parametrize("restart", [False, True])
 @pytest.mark.parametrize("size", [BODY, ENTRY])
 def test_message_waits_for_the_mirror_that_is_away_while_the_others_are_served(size, restart):
@@ -383,7 +383,7 @@ def test_dead_letter_waits_for_the_last_mirror_and_a_damaged_one_still_supplies_
     simulate(run)
 
 
-@pytest.mark.slow_except("corrupt")
+@pytest.mark.quick("corrupt")
 @pytest.mark.parametrize("answer", [corrupt, Node.wipe])
 def test_loss_is_recorded_once_the_mirror_has_no_readable_copy_either(answer):
     async def run(world):

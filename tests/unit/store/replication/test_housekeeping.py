@@ -30,7 +30,7 @@ async def test_mirror_that_waits_for_its_trim_stays_in_sync(world, seconds):
     assert has_changed(world) == (seconds == STUCK)
 
 
-@pytest.mark.slow_except("mirror-40", "primary-40")
+@pytest.mark.quick("mirror-40", "primary-40")
 @pytest.mark.parametrize("seconds", [LONG, STUCK])
 @pytest.mark.parametrize("role", ["primary", "mirror"])
 @scenario

@@ -23,7 +23,7 @@ def cut_between_records(content, boundary):
     del content[boundary:]
 
 
-@pytest.mark.slow_except(
+@pytest.mark.quick(
     "cut_between_records-True", "cut_within_record-False", "flip_earlier_record-False", "flip_last_record-True"
 )
 @pytest.mark.parametrize("kill_mirrors", [False, True])

@@ -48,7 +48,7 @@ async def test_ids_reach_a_mirror_that_was_away_outlast_failovers_and_expire_eve
     await world.compare_replicas()
 
 
-@pytest.mark.slow_except("0", "0.01")
+@pytest.mark.quick("0", "0.01")
 @pytest.mark.parametrize("seconds", [0, 0.0005, 0.002, 0.01])
 @scenario
 async def test_message_that_is_resent_after_a_failover_is_stored_once(world, seconds):

@@ -31,7 +31,7 @@ async def fill(world, process):
     return {name: f"{DATA}/{queue_path(uid)}" for name, uid in uids.items()}
 
 
-@pytest.mark.slow_except("declared")
+@pytest.mark.quick("declared")
 @pytest.mark.parametrize("victim", ["declared", "definitions", "mqtt"])
 def test_replica_without_a_queue_is_not_elected_and_gets_a_new_copy(victim):
     async def run(world):

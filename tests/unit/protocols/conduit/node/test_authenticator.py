@@ -47,7 +47,7 @@ def pair(net, **options):
     return source, sink
 
 
-@pytest.mark.slow_except("30%-a copy each", "10%-multicast")
+@pytest.mark.quick("30%-a copy each", "10%-multicast")
 @pytest.mark.parametrize("group", GROUPS)
 @pytest.mark.parametrize("loss", LOSSES)
 def test_nodes_with_a_shared_key_exchange_authenticated_datagrams(loss, group):

@@ -133,7 +133,7 @@ def test_multicast_scouts_suppress_keepalives():
     assert (header.SCOUT, GROUP) in kinds(node)
 
 
-@pytest.mark.slow_except("3600.0-None", "3600.0-group")
+@pytest.mark.quick("3600.0-None", "3600.0-group")
 @pytest.mark.parametrize("group", [GROUP, None])
 @pytest.mark.parametrize("lease", [0.0, 3600.0])
 def test_dead_peer_with_a_long_lease_is_named_and_does_not_block_the_others(group, lease):

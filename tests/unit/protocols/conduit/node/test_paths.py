@@ -78,7 +78,7 @@ class Paths(SimNet):
             self.at(self.now + delay, lambda: self._arrive(seen_as, name, datagram))
 
 
-@pytest.mark.slow_except("0.005-{'group': 'group'}-tcp", "0.005-{'group': 'group'}-udp")
+@pytest.mark.quick("0.005-{'group': 'group'}-tcp", "0.005-{'group': 'group'}-udp")
 @second_paths
 @pytest.mark.parametrize("options", [{}, {"group": GROUP}, {"session": {"resume_period": 0.0}}], ids=str)
 @pytest.mark.parametrize("second_delay", [0.005, 0.01, 0.02])
@@ -102,7 +102,7 @@ def test_session_keeps_a_slow_path_whose_round_trip_is_not_measured_yet(delay, g
     assert (net.changes, net.moves) == (["connected"] * 2, 0)
 
 
-@pytest.mark.slow_except("0.0-both-tcp", "60.0-up-udp")
+@pytest.mark.quick("0.0-both-tcp", "60.0-up-udp")
 @second_paths
 @directions
 @pytest.mark.parametrize("resume_period", [0.0, 60.0])
@@ -172,7 +172,7 @@ def test_nodes_that_leave_a_working_path_do_not_chase_each_other(moving):
     assert net.moves <= 3
 
 
-@pytest.mark.slow_except("1")
+@pytest.mark.quick("1")
 @pytest.mark.parametrize("seed", range(3))
 def test_heavy_loss_on_both_paths_loses_no_sample(seed):
     net = Paths({DIRECT: 0.05, TCP: 0.05}, seed, loss=0.3)
@@ -181,7 +181,7 @@ def test_heavy_loss_on_both_paths_loses_no_sample(seed):
     assert "reconnected" not in net.changes
 
 
-@pytest.mark.slow_except("0.0-down-tcp", "60.0-both-udp")
+@pytest.mark.quick("0.0-down-tcp", "60.0-both-udp")
 @second_paths
 @directions
 @pytest.mark.parametrize("resume_period", [0.0, 60.0])

@@ -8,7 +8,7 @@ from forebay.protocols.conduit.transport import reply_addresses
 from forebay.protocols.conduit.transport.udp import open_unicast
 
 
-@pytest.fixture(params=["0.0.0.0", pytest.param("::", marks=pytest.mark.external)])
+@pytest.fixture(params=["0.0.0.0", pytest.param("::", marks=pytest.mark.slow)])
 def reply_host(request):
     with (
         closing(open_unicast(request.param, 0, 65536)) as node,
