@@ -4,10 +4,13 @@ PYTHON ?= $(or $(shell command -v python$$(cat .python-version)),python3)
 VENV  := .venv
 BIN   := $(VENV)/bin
 SCALE ?= 1
+# Only from the command line, because a shell may export these names for other purposes.
+TIER := quick
+NAME :=
 # Parallel test processes: more than there are cores, since many tests wait for other programs.
 # The quick tests seldom wait, and each process takes many seconds to import them, so a small machine runs only two.
-ALL_WORKERS = $(or $(WORKERS),4)
 QUICK_WORKERS = $(or $(WORKERS),$(if $(filter 1 2,$(shell getconf _NPROCESSORS_ONLN)),2,4))
+SLOW_WORKERS = $(or $(WORKERS),4)
 # Seconds that a test may take.
 PYTEST_TIMEOUT ?= $(shell expr 300 '*' $(SCALE))
 export SCALE PYTEST_TIMEOUT
@@ -61,31 +64,27 @@ NO_WHEEL := has no wheel for this Python and platform, so it is compiled. That t
 	the Python headers and, for some packages, Rust and OpenSSL.
 
 SELECTION = $(if $(AREA),--area='$(AREA)') $(ARGS)
-ALL_TESTS = $(BIN)/pytest --numprocesses $(ALL_WORKERS) $(SELECTION)
 E2E_TESTS = FOREBAY_IMAGE=$(IMAGE) FOREBAY_SPARK_IMAGE=$(SPARK_IMAGE) $(BIN)/pytest --durations=15 tests/e2e $(SELECTION)
-QUICK_TESTS = FEW_EXAMPLES=1 $(BIN)/pytest --numprocesses $(QUICK_WORKERS) $(SELECTION) -m 'not slow and not external'
+# With FEW_EXAMPLES=1, property tests get a tenth of their examples.
+TESTS_quick = FEW_EXAMPLES=$(or $(FEW_EXAMPLES),1) $(BIN)/pytest --numprocesses $(QUICK_WORKERS) -m quick $(SELECTION)
+TESTS_slow = $(BIN)/pytest --numprocesses $(SLOW_WORKERS) -m slow $(SELECTION)
+TESTS_long = $(BIN)/pytest --numprocesses $(SLOW_WORKERS) -m long $(SELECTION) \
+	$(if $(AREA),|| { [[ $$? == 5 ]] && echo "This area has no such long tests"; })
 
-CHANGES = PYTHONPATH="$(CURDIR)/tests" $(BIN)/python -m support.changes
-
-# `make help` prints each line that begins with ##@ as a heading, and the text after ## as a target's description.
+# `make help-all` prints each line that begins with ##@ as a heading, and the text after ## as a target's description.
+# `make help` prints only the first section.
 ##@ Everyday work
 
 .PHONY: venv
 venv: $(VENV)/.ready ## Install all dependencies from uv.lock into the virtual environment
 
 .PHONY: run
-run: venv-demo ## Send orders over gRPC, AMQP and MQTT to a worker, a table and a query; then call all five services, and compact a backlog
+run: venv-demo ## See the whole system work: orders reach a worker and a table, and all five services are called
 	@$(BIN)/python examples/pipeline/demo.py
 
 .PHONY: test
-test: venv ## Run the quick tests, which need no other program and no root; AREA=router runs all tests of one area instead
-	$(if $(AREA),$(ALL_TESTS),$(QUICK_TESTS))
-
-.PHONY: test-changed
-test-changed: venv ## Run the quick and then the slow tests that the changes since their last pass can affect; TIER=quick stops after the first
-	$(if $(filter-out quick slow,$(TIER)),$(error TIER is '$(TIER)': use quick or slow))
-	@$(if $(filter slow,$(TIER)),,FEW_EXAMPLES=1 $(CHANGES).run_changed quick --workers $(QUICK_WORKERS))
-	@$(if $(filter quick,$(TIER)),,$(CHANGES).run_changed slow --workers $(ALL_WORKERS))
+test: venv ## Run the quick tests; TIER=slow or TIER=long runs another tier, and AREA=router only one area
+	$(or $(TESTS_$(TIER)),$(error TIER is '$(TIER)': use quick, slow or long))
 
 .PHONY: format
 format: venv ## Format the code
@@ -114,54 +113,6 @@ check: venv manual ## Check format, lint, types, layers, protos, generated files
 	$(BIN)/python docs/_generate/generate_memory.py --check
 	$(BIN)/python docs/_generate/generate_performance_chart.py --check
 
-.PHONY: clean
-clean: ## Remove caches and the virtual environment
-	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .forebay build
-
-.PHONY: help
-help: ## List the targets
-	@awk -F ':.*## ' '/^##@ / {printf "\n%s\n", substr($$0, 5)} \
-		/^[a-z][a-z0-9-]*:.*## / {printf "  make %-20s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
-
-##@ More tests
-
-.PHONY: test-quick
-test-quick: venv ## Run only the quick tests in the files of one area, such as AREA=router
-	$(QUICK_TESTS) --by-path
-
-.PHONY: test-unit
-test-unit: venv ## Run only the quick unit tests
-	$(QUICK_TESTS) tests/unit
-
-.PHONY: test-all
-test-all: venv ## Run the slow tests and those against external programs too (SCALE=10 for the full sizes)
-	$(ALL_TESTS)
-
-.PHONY: test-slow
-test-slow: venv ## Run only the tests that `make test` leaves out
-	$(ALL_TESTS) -m 'slow or external'
-
-.PHONY: test-long
-test-long: venv ## Run only the tests of `make test-all` that are marked `long`; AREA selects one area
-	$(ALL_TESTS) -m long $(if $(AREA),|| { [[ $$? == 5 ]] && echo "This area has no such long tests"; })
-
-.PHONY: mutate
-mutate: venv ## Try COUNT (40) wrong changes of the lines in PATHS that differ from the version or commit BASE (the last release) against the quick tests
-	@FEW_EXAMPLES=1 $(CHANGES).mutate --base '$(call commit_of,$(or $(BASE),$(LAST_RELEASE)))' --count '$(or $(COUNT),40)' \
-		--seed "$(or $(SAMPLE),$$(git rev-parse HEAD))" --workers $(QUICK_WORKERS) $(PATHS)
-
-.PHONY: test-package
-test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
-	$(BIN)/pytest tests/package $(SELECTION)
-
-.PHONY: test-newest-tables
-test-newest-tables: venv ## Run the quick tests of the tables with the newest libraries that forebay-spark allows
-	echo forebay-client | $(BIN)/uv pip install --quiet --python $(BIN)/python --upgrade --target $(VENV)/newest \
-		--requirements spark/pyproject.toml --excludes -
-	PYTHONPATH="$(abspath $(VENV))/newest" $(QUICK_TESTS) tests/unit/spark
-
-##@ Generated files and the manual
-
 .PHONY: protos
 protos: venv ## Generate services/forebay/pb from protos/
 	$(BIN)/python protos/generate.py
@@ -188,7 +139,14 @@ docs: venv ## Generate the reference pages and the performance chart of docs/, a
 manual: venv ## Build the manual into build/manual; a broken link is an error
 	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 
-##@ Tour and optional installations
+.PHONY: mutate
+mutate: venv ## Count the mistakes that the tests would notice in the lines that differ from BASE
+	@PYTHONPATH="$(CURDIR)/tests" $(BIN)/python -m support.mutation $(PATHS) --base '$(call commit_of,$(or $(BASE),$(LAST_RELEASE)))' \
+		--count '$(or $(COUNT),40)' --seed "$(or $(SAMPLE),$$(git rev-parse HEAD))" --workers $(QUICK_WORKERS) $(ARGS)
+
+.PHONY: bench
+bench: venv ## List the benchmarks; NAME=store runs one, with the options in ARGS
+	@PATH="$(abspath $(BIN)):$$PATH" tests/bench/run.sh '$(NAME)' $(ARGS)
 
 # Only from the command line, because many shells export a NAMESPACE or a REGISTRY for other purposes.
 NAMESPACE := tour
@@ -202,6 +160,30 @@ tour: venv-commands ## Build the images, and run docs/tour.md on the current clu
 .PHONY: tour-clean
 tour-clean: venv-commands ## Remove what `make tour` created in that cluster
 	@$(TOUR) --clean $(ARGS)
+
+.PHONY: clean
+clean: ## Remove caches and the virtual environment
+	rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .forebay build
+
+.PHONY: help help-all
+help-all: ## List all targets, also those for clusters, images and releases
+help help-all:
+	@awk -F ':.*## ' '/^##@ / {if ("$@" == "help" && sections++) exit; printf "\n%s\n", substr($$0, 5)} \
+		/^[a-z][a-z0-9-]*:.*## / {printf "  make %-20s %s\n", $$1, $$2}' Makefile
+
+##@ More tests
+
+.PHONY: test-package
+test-package: venv ## Install the distributions from wheels and git URLs outside the checkout, without the lock file, and run them
+	$(BIN)/pytest tests/package $(SELECTION)
+
+.PHONY: test-newest-tables
+test-newest-tables: venv ## Run the quick tests of the tables with the newest libraries that forebay-spark allows
+	echo forebay-client | $(BIN)/uv pip install --quiet --python $(BIN)/python --upgrade --target $(VENV)/newest \
+		--requirements spark/pyproject.toml --excludes -
+	PYTHONPATH="$(abspath $(VENV))/newest" $(TESTS_quick) tests/unit/spark
+
+##@ Optional installations
 
 .PHONY: venv-commands
 venv-commands: $(VENV)/.ready-commands ## Install only what `forebay` and `kubectl forebay` need
@@ -244,11 +226,15 @@ EXTENDED := test-explore test-threads test-schedules test-deliveries test-worklo
 test-extended: ## Run everything that a release requires besides .ci/run and its part long; takes hours (root)
 	$(MAKE) --jobs=1 --keep-going $(EXTENDED)
 
+.PHONY: soak
+soak: venv ## Run the telemetry example, AMQP and MQTT clients and an Outfeed for 20 minutes; memory, descriptors and disk use must level off
+	cd tests && "$(abspath $(BIN))/python" -m bench.soak $(ARGS)
+
 .PHONY: test-peers
 test-peers: venv ## Run the tests marked `extended`: against Traefik, Envoy, rabbitmqadmin, Telegraf and Flux
 	tests/support/peers/scripts/install-monitors.sh
 	tests/support/peers/scripts/install-ingresses.sh
-	$(ALL_TESTS) -m extended
+	$(BIN)/pytest --numprocesses $(SLOW_WORKERS) -m extended $(SELECTION)
 
 .PHONY: test-lockdown
 test-lockdown: cluster cluster-images ## Run the tour with enforced NetworkPolicies, and lose a node, on a test cluster that it starts and deletes (root)
@@ -284,12 +270,11 @@ workloads-%: venv
 
 .PHONY: test-explore
 test-explore: venv ## Run the property tests with new random examples, ten times as many
-	EXPLORE=1 PYTEST_TIMEOUT=3000 $(BIN)/pytest --numprocesses $(ALL_WORKERS) -m 'hypothesis and not external' \
-		-o faulthandler_timeout=0
+	EXPLORE=1 PYTEST_TIMEOUT=3000 $(BIN)/pytest --numprocesses $(SLOW_WORKERS) -m hypothesis -o faulthandler_timeout=0
 
 .PHONY: test-threads
 test-threads: venv ## Run the quick tests with a delay before each call in a thread, which reveals a test that does not wait for one
-	$(QUICK_TESTS) --delay-threads=0.02
+	$(TESTS_quick) --delay-threads=0.02
 
 .PHONY: test-delta-spark
 test-delta-spark: venv ## Read and change an archive's table with delta-spark; needs Maven Central
@@ -357,5 +342,3 @@ release: release-arguments dist ## Build everything for TAG, and then push the i
 release-arguments:
 	@[[ $$TAG == v$(VERSION) ]] || { echo "TAG is '$$TAG': use v$(VERSION), or change the version in pyproject.toml" >&2; exit 1; }
 	@[[ '$(IMAGE_PREFIX)' != localhost && -n '$(IMAGE_PREFIX)' ]] || { echo "REGISTRY is not set: use e.g. registry.example.com/team" >&2; exit 1; }
-
-include tests/bench/targets.mk

@@ -1,4 +1,4 @@
-"""The operator with many Peerfeeds at once, with a Store that many teams share, and idle: `make bench-operator` (root).
+"""The operator with many Peerfeeds at once, with a Store that many teams share, and idle (root).
 
 A real API server with its controllers; pods are run by the tests' stand-in for a node. Requests are counted in the API
 server's audit log. SCALE=10 selects the full size.

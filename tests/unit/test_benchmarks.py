@@ -1,5 +1,7 @@
 """The calculations and guards that the published benchmark results rely on."""
 
+import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -9,12 +11,27 @@ from bench.common import scratch_directory
 from bench.everyday import workloads
 from bench.everyday.comparison import Result, verdict
 from bench.loads import Sample, steady_rate
-from support.common.environment import TESTS
+from support.common.environment import CHECKOUT, TESTS
 
 
-def test_every_benchmark_has_a_make_target():
-    targets = (TESTS / "bench/targets.mk").read_text()
-    assert [file.name for file in TESTS.glob("bench/*_bench.py") if f" bench.{file.stem}" not in targets] == []
+def run_benchmark(name):
+    return subprocess.run([TESTS / "bench/run.sh", name], capture_output=True, text=True, check=False)
+
+
+@pytest.mark.slow
+def test_every_benchmark_that_the_manual_or_the_published_set_names_is_listed():
+    manual = "".join(page.read_text() for page in (CHECKOUT / "docs").rglob("*.md"))
+    published = re.findall(r"^  measure (\w+)", (TESTS / "bench/run.sh").read_text(), re.MULTILINE)
+    named = {*re.findall(r"make bench NAME=([a-z-]+)", manual), *(name.replace("_", "-") for name in published)}
+    assert "store" in named
+    assert named <= {line.split()[0] for line in run_benchmark("").stdout.splitlines()}
+
+
+@pytest.mark.slow
+def test_unknown_benchmark_is_refused_with_the_known_ones():
+    result = run_benchmark("stor")
+    assert result.returncode == 1
+    assert re.match("NAME is 'stor': use one of .* store ", result.stderr)
 
 
 def test_steady_rate_excludes_a_sample_that_overlaps_the_warm_up():

@@ -121,7 +121,7 @@ def _is_small(run: SparkRun, part: SparkDriver | SparkExecutor) -> bool:
     """Return whether a Spark driver or executor can use a smaller default heap.
 
     That is the case for a job that archives a single Store with a small message size limit, if the user has set neither
-    the memory nor more than one core. `make bench-archive-memory` measures the memory use of this case.
+    the memory nor more than one core. `make bench NAME=archive-memory` measures the memory use of this case.
     """
     if run.compaction.spec.job is not Job.ARCHIVE or run.additional_stores or not isinstance(run.target, Store):
         return False

@@ -1,6 +1,6 @@
 """Measures the memory of an archive's driver and executor, from which the default sizes of their pods follow.
 
-    python -m bench.archive_memory [--rows NAME] [--heap 512]
+    python -m bench.archive_memory_bench [--rows NAME] [--heap 512]
 
 Each row archives a backlog to a Delta table with one executor process. The figures are the peaks of anonymous resident
 memory, which a pod cannot give back. The driver's JVM also runs Spark's master, which a pod does not.
