@@ -73,6 +73,7 @@ def assert_tasks(channel):
     assert get_all(channel, "ranked") == sorted(tasks, key=lambda task: -task[0].priority)
 
 
+@pytest.mark.slow
 def test_declared_queues_hold_their_unacknowledged_messages_with_all_properties(channel):
     assert_tasks(channel)
 
@@ -138,12 +139,14 @@ async def upgraded(release, tmp_path_factory):
     await server.close()
 
 
+@pytest.mark.slow
 async def test_delayed_messages_arrive_when_they_are_due(upgraded):
     with amqp_channel(upgraded) as channel:
         assert sorted(await wait_for_messages(channel, "reminders", len(BODIES))) == BODIES
         assert await wait_for_messages(channel, "retries", 1) == [b"again"]
 
 
+@pytest.mark.slow
 async def test_bindings_and_dead_letter_targets_route_new_messages(upgraded):
     with amqp_channel(upgraded) as channel:
         for queue in ("tasks", "ranked", "rejected"):

@@ -32,6 +32,7 @@ def channel(server):
         yield channel
 
 
+@pytest.mark.slow
 async def test_expired_letter_is_kept_although_its_target_is_gone(server, channel):
     async def is_kept():
         async with server.client() as store:

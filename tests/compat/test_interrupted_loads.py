@@ -13,6 +13,7 @@ KEY = "loading/8031204127809461994"
 """That of the request with `PAYLOADS` for the client `device`."""
 
 
+@pytest.mark.quick("with refusals")
 @pytest.mark.parametrize(
     ("value", "outcomes"),
     [

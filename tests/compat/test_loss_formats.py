@@ -16,6 +16,7 @@ from support.store.calls import take
 from support.store.server import StoreServer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cut", [False, True])
 async def test_recorded_losses_are_kept_and_a_cut_log_is_added(tmp_path, cut):
     server = StoreServer(tmp_path)

@@ -10,6 +10,7 @@ from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 
+@pytest.mark.slow
 async def test_recorded_name_belongs_to_its_last_owner(tmp_path):
     """Never record the file again. The owner `second` has acquired the name `billing`, and published number 1."""
     server = StoreServer(tmp_path)
@@ -54,6 +55,7 @@ async def publish_numbers(server, numbers):
         return {each.outcome async for response in stub.Publish(once(request)) for each in response.confirms}
 
 
+@pytest.mark.slow
 async def test_recorded_order_of_numbers_decides_which_are_forgotten(tmp_path):
     """Never record the file again. `billing` has sent the 600 even numbers from 1000 on, and then 10."""
     server = StoreServer(tmp_path)

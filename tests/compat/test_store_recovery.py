@@ -45,6 +45,7 @@ async def test_queue_that_was_being_created_again_revives_no_erased_message(rele
     assert await server.degradations() == []
 
 
+@pytest.mark.slow
 async def test_handover_flags_only_the_messages_of_an_earlier_crash_as_redelivered(release, start, tmp_path):
     def flags():
         with amqp_channel(pods.primary) as channel:
@@ -58,6 +59,7 @@ async def test_handover_flags_only_the_messages_of_an_earlier_crash_as_redeliver
     assert await asyncio.to_thread(flags) == [(b"before the crash", True), (b"after the crash", False)]
 
 
+@pytest.mark.slow
 @first_and_last(state.STATE_RELEASES)
 async def test_mirror_takes_over_from_a_primary_whose_log_was_cut_between_two_records(release, start, tmp_path):
     def orders():

@@ -76,6 +76,7 @@ def resume(server, client, **options):
     return closing(Paho(server.mqtt_port, client, version=4, persistent=True, **options))
 
 
+@pytest.mark.slow
 def test_messages_and_acknowledgements_in_the_log_continue_the_index(channel):
     publish(channel, "orders", b"new")
     assert bodies(channel, "orders") == [*state.OPEN_ORDERS, b"new"]
@@ -128,6 +129,7 @@ def test_imported_binding_does_not_depend_on_an_owner_that_was_only_presumed(cha
     assert is_routed(channel, "app.abandoned")
 
 
+@pytest.mark.slow
 def test_consistent_hash_exchange_routes_each_value_to_the_same_queue(server, channel):
     assert state.shard_customers(channel) == server.facts["shards"]
 
@@ -203,6 +205,7 @@ async def test_archive_job_continues_a_table_with_computed_backfilled_and_mqtt_c
     assert origins[0]["user_properties"] == [{"name": "site", "value": "north"}]
 
 
+@pytest.mark.quick("0.12.0-primary-late-2")
 @pytest.mark.parametrize(("client", "first"), [("behind", 0), ("ahead", state.RECEIVED), ("late", state.RECEIVED)])
 def test_mqtt_sessions_with_one_filter_continue_at_their_own_positions(server, client, first):
     with resume(server, client) as session:
@@ -251,6 +254,7 @@ async def limited(release, tmp_path_factory):
     await server.close()
 
 
+@pytest.mark.slow
 async def test_shared_subscription_keeps_its_allowance_under_a_lower_limit(limited):
     async def trimmed():
         [queue] = [each for each in await client.queues() if "workers" in each.name]
@@ -261,6 +265,7 @@ async def test_shared_subscription_keeps_its_allowance_under_a_lower_limit(limit
         assert await eventually(trimmed) == state.SHARED[-(state.ALLOWANCE + 1) :]
 
 
+@pytest.mark.slow
 async def test_disk_shortage_erases_the_undo_copy_but_not_a_removed_storequeue(limited):
     async def remaining():
         detached = {each.name: each.messages for each in await client.detached()}

@@ -23,6 +23,7 @@ async def queues(tmp_path, monkeypatch):
     await queues.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["embedded", "stored"])
 async def test_summarized_queue_has_its_messages_and_their_delivery_counts(queues, name):
     deliveries = (await queues.hub.queue(name).get(len(BODIES))).deliveries

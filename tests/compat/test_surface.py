@@ -39,6 +39,7 @@ def pinned(name):
     return lines
 
 
+@pytest.mark.slow
 def test_documented_python_names_of_the_last_release_keep_working():
     released = pinned("python.txt")
     current = list(python_lines(line.split()[0] for line in released))
@@ -51,11 +52,13 @@ def test_changelog_names_what_is_withdrawn():
     assert [name for name in names if f"`{name}`" not in next_release] == []
 
 
+@pytest.mark.slow
 def test_documented_commands_of_the_last_release_keep_working():
     withdrawn = [f"{command} lacks {option}=" for command, option in map(str.split, WITHDRAWN["cli.txt"])]
     assert breaks(pinned("cli.txt"), list(cli_surface())) == withdrawn
 
 
+@pytest.mark.slow
 def test_crds_keep_the_fields_of_every_release():
     first_releases = read_names(RELEASED_DATA / "crd.txt")
     assert first_releases
@@ -85,6 +88,7 @@ def documented():
     return {line.split()[0] for line in documented_python_surface(CHECKOUT)}
 
 
+@pytest.mark.slow
 def test_recording_has_methods_and_attributes_but_no_internal_members(documented):
     members = {name.partition(":Thread.")[2] for name in documented}
     assert {"reply", "address", "ending"} <= members

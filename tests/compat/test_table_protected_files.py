@@ -28,6 +28,7 @@ def tables(tmp_path):
     return tmp_path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["earlier", "protected"])
 def test_vacuum_of_another_engine_destroys_none_of_the_files_of_the_jobs(tables, name):
     path = tables / name

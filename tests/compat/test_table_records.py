@@ -46,6 +46,7 @@ def test_docstrings_list_each_prefix():
     assert [prefix for prefix in KINDS if f"`{prefix}`" not in broker.__doc__ + mqtt.__doc__] == []
 
 
+@pytest.mark.slow
 def test_tables_are_changed_only_through_the_kinds_of_the_two_modules():
     store = CHECKOUT / "services/forebay/store"
     sources = {str(file.relative_to(store)): file.read_text() for file in store.rglob("*.py")}

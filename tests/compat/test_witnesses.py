@@ -9,6 +9,7 @@ from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("vanished", [False, True])
 async def test_recorded_witnesses_reveal_only_a_vanished_queue(tmp_path, vanished):
     """A client has declared the queue `jobs`."""

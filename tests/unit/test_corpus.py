@@ -16,6 +16,7 @@ def test_corpus_yields_the_requested_number_of_distinct_articles(corpus_articles
     assert len({article.message_id for article in corpus_articles}) == 1000
 
 
+@pytest.mark.slow
 def test_article_corpus_is_deterministic(corpus_articles):
     assert list(corpus.articles(50)) == corpus_articles[:50]
 

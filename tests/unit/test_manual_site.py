@@ -51,6 +51,7 @@ def test_site_and_github_render_every_page_alike():
     assert {page: difference for page, difference in differences.items() if difference} == {}
 
 
+@pytest.mark.quick("Steps:\\n- One\\n-Steps:\\n\\n- One\\n")
 @pytest.mark.parametrize(
     ("broken", "repaired"),
     [
@@ -86,6 +87,7 @@ def test_signatures_of_the_python_api_are_up_to_date():
     assert (done.returncode, done.stderr) == (0, "")
 
 
+@pytest.mark.slow
 def test_python_api_has_signatures_on_a_git_host_and_directives_on_the_site():
     [hook] = SETTINGS["hooks"]
     on_page_markdown = runpy.run_path(str(CHECKOUT / hook))["on_page_markdown"]

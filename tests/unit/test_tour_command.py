@@ -304,6 +304,7 @@ def test_each_installation_that_the_tour_would_disturb_is_named(machine):
     assert machine.changes() == []
 
 
+@pytest.mark.slow
 def test_crds_of_another_release_and_an_existing_namespace_are_not_taken_over(machine):
     machine.has("configmaps -A", operator("forebay"))
     machine.has("crds", *crds(**{"meta.helm.sh/release-name": "forebay"}))
@@ -357,6 +358,7 @@ def test_steps_of_the_page_are_explained_and_run_until_one_fails(machine):
     assert '"createsCrds": "true"' in machine.read("input")
 
 
+@pytest.mark.slow
 def test_cleanup_runs_the_whole_section_if_the_tour_created_everything(machine):
     machine.had_a_tour(created=True)
     machine.run("--clean")
@@ -369,6 +371,7 @@ def test_cleanup_keeps_the_namespace_and_the_crds_that_were_there_before(machine
     assert machine.changes()[3:] == ["kubectl delete configmap forebay-tour -n tour"]
 
 
+@pytest.mark.quick("forebay -A")
 @pytest.mark.parametrize("query", ["configmaps -A", "forebay -A"])
 def test_cleanup_keeps_crds_that_a_later_installation_uses(machine, query):
     machine.had_a_tour(created=True)
@@ -388,6 +391,7 @@ def test_discovery_cache_from_before_the_crds_is_not_used(machine, options):
     assert "kubectl get forebay -n tour" in machine.read("calls")
 
 
+@pytest.mark.quick("resource")
 @pytest.mark.parametrize(
     ("query", "found", "changes"),
     [
@@ -412,6 +416,7 @@ def test_cleanup_leaves_an_installation_that_the_tour_did_not_make(machine):
     assert machine.changes() == []
 
 
+@pytest.mark.slow
 def test_cleanup_stops_for_a_resource_that_the_user_added(machine):
     machine.had_a_tour(created=True)
     machine.has("forebay -n tour", body("Store", "shop"), body("Store", "mine"))
@@ -419,6 +424,7 @@ def test_cleanup_stops_for_a_resource_that_the_user_added(machine):
     assert machine.changes() == []
 
 
+@pytest.mark.slow
 def test_cleanup_stops_for_the_volume_of_a_resource_that_the_user_added(machine):
     machine.had_a_tour(created=True)
     machine.has("pvc -n tour", body("PersistentVolumeClaim", "data-mine-store-0"))
@@ -426,6 +432,7 @@ def test_cleanup_stops_for_the_volume_of_a_resource_that_the_user_added(machine)
     assert machine.changes() == []
 
 
+@pytest.mark.slow
 def test_cleanup_keeps_its_namespace_if_the_user_added_a_workload(machine):
     machine.had_a_tour(created=True)
     expected = body("ConfigMap", "forebay-tour"), body("ConfigMap", "kube-root-ca.crt")

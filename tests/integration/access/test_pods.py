@@ -79,6 +79,7 @@ async def test_pod_without_rules_admits_only_its_clients_even_after_an_invalid_c
     assert "Send" in pod.allowed(TILL)
 
 
+@pytest.mark.slow
 async def test_invalid_change_takes_away_a_role_or_a_client_and_adds_neither(pods):
     pod = pods[0]
     pod.spec["access"] = ACCESS
@@ -96,6 +97,7 @@ async def test_invalid_change_takes_away_a_role_or_a_client_and_adds_neither(pod
     assert pod.allowed(TILL) == set()
 
 
+@pytest.mark.quick("socket")
 @pytest.mark.parametrize("sockets", [True, False], ids=["socket", "grpc"])
 async def test_change_of_role_applies_to_an_attached_process(pods, sockets):
     pod = pods[0]

@@ -60,7 +60,7 @@ def test_every_public_call_has_a_row():
     assert sorted({f"{each.__module__}.{each.__qualname__}" for each in set(public_calls()) - covered}) == []
 
 
-@pytest.mark.quick
+@pytest.mark.quick("router", "temporary_store")
 @pytest.mark.parametrize("client", SAMPLE)
 async def test_cancelled_common_call_leaves_nothing_behind(tmp_path, client):
     table = TABLES[client]

@@ -44,6 +44,7 @@ async def turns(count=100):
         await asyncio.sleep(0)
 
 
+@pytest.mark.slow
 async def test_worker_block_finishes_its_job_unless_it_is_cancelled_during_its_exit(tmp_path):
     cases = [
         (lambda shop: shop.scope.cancel(), lambda _: None, "finished"),
@@ -71,6 +72,7 @@ async def test_worker_block_finishes_its_job_unless_it_is_cancelled_during_its_e
             assert (shop.outcome, await world.store.purge("jobs")) == (expected, int(expected == "abandoned"))
 
 
+@pytest.mark.slow
 async def test_name_of_a_cancelled_thread_can_be_used_at_once(tmp_path):
     async with router.world(tmp_path) as world:
         for steps in range(1, 6):
@@ -111,6 +113,7 @@ async def test_zenoh_session_that_opens_after_a_cancellation_is_closed(monkeypat
     await eventually(lambda: session.close.called)
 
 
+@pytest.mark.slow
 async def test_cancelled_close_of_a_store_client_does_not_wait_for_a_frozen_store(tmp_path, monkeypatch):
     async with store.world(tmp_path) as world:
         client = world.server.client()

@@ -66,6 +66,7 @@ async def test_commands_use_only_a_live_socket_that_their_user_has_chosen(tmp_pa
     assert private_address(address) == address
 
 
+@pytest.mark.quick("long")
 @pytest.mark.parametrize("name", ["d" * 110, "50% of #1?"], ids=["long", "unusual"])
 async def test_commands_find_a_socket_that_does_not_fit_in_the_data_directory(tmp_path, name):
     (directory := tmp_path / name).mkdir()

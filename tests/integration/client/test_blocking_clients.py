@@ -41,6 +41,7 @@ def echo(thread, message):
     thread.reply(message, "echo", message.body)
 
 
+@pytest.mark.slow
 def test_announces_are_answered_and_listed(services):
     announcer = services.announcer()
     [answer] = announcer.announce([ClientAnnounce(info_hash=bytes(20), peer_id=b"p" * 20, ip="192.0.2.1", port=6881)])
@@ -78,6 +79,7 @@ def test_threads_share_a_publisher_and_closing_ends_a_subscription(services):
         publisher.publish([b"late"])
 
 
+@pytest.mark.slow
 async def test_closed_attachment_takes_no_more_samples(services):
     with SyncConduitClient(services.address_of("ConduitNode")) as client:
         with client.attach() as attachment:
@@ -109,6 +111,7 @@ def test_durable_subscription_keeps_what_was_not_acknowledged(services):
     assert client.delete_subscription("kept") == 1
 
 
+@pytest.mark.slow
 async def test_receive_without_waiting_finds_what_has_arrived(services):
     client = services.conduit()
     client.create_subscription("polled", "/polled")
@@ -283,6 +286,7 @@ def test_process_tries_again_after_it_has_found_no_router(services, monkeypatch)
         assert process.attached
 
 
+@pytest.mark.slow
 def test_first_attach_does_not_wait_for_its_node():
     with SyncConduitClient(f"127.0.0.1:{free_port()}", timeout=None) as client, pytest.raises(UnavailableError):
         client.attach()

@@ -53,6 +53,7 @@ async def process(tmp_path):
     await server.close()
 
 
+@pytest.mark.quick("stop-OutcomeUnknownError")
 @pytest.mark.parametrize(("on_error", "failure"), [("reject", DroppedError), ("stop", OutcomeUnknownError)])
 async def test_router_confirms_only_what_a_wrapped_handler_has_handled(process, caplog, on_error, failure):
     handled, loop = [], asyncio.get_running_loop()
@@ -85,6 +86,7 @@ OTHER_GENERATORS = [lambda *_: generator(), lambda *_: (letter for letter in "ab
 """Handlers that return a generator which has not got the message."""
 
 
+@pytest.mark.quick("stop-OutcomeUnknownError")
 @pytest.mark.parametrize(("on_error", "failure"), [("reject", DroppedError), ("stop", OutcomeUnknownError)])
 async def test_router_confirms_nothing_for_a_generator(process, caplog, on_error, failure):
     sender = await process.thread("sender")
@@ -96,6 +98,7 @@ async def test_router_confirms_nothing_for_a_generator(process, caplog, on_error
         assert "TypeError: the handler returned a generator, which is never run: remove `yield`" in caplog.text
 
 
+@pytest.mark.quick("<lambda>1", "wrapper")
 @pytest.mark.parametrize(
     "handler", [in_lambda(generator), in_lambda(async_generator), in_async_wrapper(generator), *OTHER_GENERATORS]
 )
@@ -106,6 +109,7 @@ async def test_worker_acknowledges_nothing_for_a_generator(shared_store, broker,
     assert broker.purge("jobs") == 5
 
 
+@pytest.mark.slow
 async def test_worker_ignores_a_generator_that_has_started(shared_store, broker):
     def handle(job):
         handled.append(job.body)
@@ -119,6 +123,7 @@ async def test_worker_ignores_a_generator_that_has_started(shared_store, broker)
     assert (handled, broker.purge("jobs")) == ([b"17"], 0)
 
 
+@pytest.mark.slow
 @FORMS
 async def test_router_awaits_on_event(process, wrap):
     events = []
@@ -129,6 +134,7 @@ async def test_router_awaits_on_event(process, wrap):
     await eventually(lambda: events)
 
 
+@pytest.mark.slow
 @FORMS
 async def test_worker_awaits_its_handler(shared_store, broker, wrap):
     handled = []
@@ -169,6 +175,7 @@ async def test_responder_takes_a_plain_function():
         assert [each.payload for each in answer.replies] == [b"17"]
 
 
+@pytest.mark.quick("in_async_wrapper")
 @FORMS
 async def test_node_awaits_its_callbacks(wrap):
     peers, declarations, losses, deliveries = [], [], [], []
@@ -250,6 +257,7 @@ async def test_worker_leaves_the_value_of_its_handler_alone(shared_store, broker
     assert (saved.awaits, queued.awaits) == (0, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("on_error", ["reject", "stop"])
 async def test_router_leaves_the_value_of_an_async_handler_alone(process, on_error):
     record = Record()

@@ -68,6 +68,7 @@ async def test_process_that_was_never_opened_says_so():
         await process.thread("billing")
 
 
+@pytest.mark.slow
 async def test_timeout_around_ended_does_not_end_a_thread(tmp_path):
     async with router.world(tmp_path) as world:
         thread = await world.process.thread("billing")
@@ -79,6 +80,7 @@ async def test_timeout_around_ended_does_not_end_a_thread(tmp_path):
         assert thread.ended.result() is None
 
 
+@pytest.mark.slow
 async def test_timeout_around_ended_disturbs_no_other_waiter(tmp_path):
     async def supervise():
         await thread.ended
@@ -98,6 +100,7 @@ async def test_timeout_around_ended_disturbs_no_other_waiter(tmp_path):
         assert await waiters == [None, None]
 
 
+@pytest.mark.slow
 async def test_asyncio_accepts_ended_as_a_future(tmp_path):
     async with router.world(tmp_path) as world:
         thread = await world.process.thread("billing")
@@ -109,6 +112,7 @@ async def test_asyncio_accepts_ended_as_a_future(tmp_path):
         assert thread.ended in done
 
 
+@pytest.mark.slow
 async def test_shielded_health_check_disturbs_no_other_and_leaves_no_task(tmp_path):
     async with router.world(tmp_path) as world:
         thread, calls = await world.process.thread("billing"), []

@@ -64,7 +64,6 @@ def lost_at_once(monkeypatch):
     monkeypatch.setattr(jobs_module, "LOST_MARGIN_SECONDS", inf)
 
 
-@pytest.mark.quick
 async def test_job_outlasts_more_cuts_than_the_delivery_limit_allows(direct, proxy, proxied):
     handler = LongJobs()
     await fill(direct, 1, "limited")
@@ -88,7 +87,6 @@ def outage(proxy):
     proxy.target = target
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("delay", [None, 0.01])
 async def test_run_that_fails_after_a_cut_uses_one_attempt(direct, proxy, proxied, delay):
     deliveries, fail = [], asyncio.Event()
@@ -108,7 +106,6 @@ async def test_run_that_fails_after_a_cut_uses_one_attempt(direct, proxy, proxie
     assert deliveries == [0, 1]
 
 
-@pytest.mark.quick
 async def test_job_that_waits_for_an_acknowledged_one_outlasts_cuts(direct, proxy, proxied):
     bodies, finish = [], asyncio.Event()
 
@@ -128,7 +125,6 @@ async def test_job_that_waits_for_an_acknowledged_one_outlasts_cuts(direct, prox
     assert bodies == [b"0", b"1"]
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize(("then", "runs"), [("returns", 2), ("acknowledges", 1), ("waits for the message", 1)])
 @pytest.mark.usefixtures("lost_at_once")
 async def test_job_is_retried_if_its_handler_gives_up_on_a_lost_message(direct, proxy, proxied, then, runs):
@@ -152,7 +148,6 @@ async def test_job_is_retried_if_its_handler_gives_up_on_a_lost_message(direct, 
     assert len(jobs) == runs
 
 
-@pytest.mark.quick
 @pytest.mark.usefixtures("lost_at_once")
 async def test_thread_that_gives_up_on_a_lost_message_does_not_acknowledge_it(direct, proxy, proxied):
     jobs, is_lost = [], threading.Event()
@@ -254,7 +249,6 @@ async def test_message_at_the_same_position_of_a_recreated_queue_runs(server, di
     assert (first.position, first.body) == (second.position, second.body)
 
 
-@pytest.mark.quick
 async def test_handlers_of_one_key_never_overlap_although_they_acknowledge_early(direct):
     events = []
 
@@ -272,7 +266,7 @@ async def test_handlers_of_one_key_never_overlap_although_they_acknowledge_early
     assert events == [(event, body) for body in bodies for event in ("start", "end")]
 
 
-@pytest.mark.quick
+@pytest.mark.quick("reject")
 @pytest.mark.parametrize("action", ["ack", "reject"])
 async def test_handler_can_wait_for_the_next_job_of_its_key_with_ack_frees_key(direct, caplog, action):
     both, finished = threading.Barrier(2, timeout=60), []
@@ -288,7 +282,6 @@ async def test_handler_can_wait_for_the_next_job_of_its_key_with_ack_frees_key(d
     assert "ack_frees_key=True" not in caplog.text
 
 
-@pytest.mark.quick
 async def test_stopping_worker_returns_unstarted_jobs_uncounted_and_takes_no_new_ones(direct):
     handler, received = LongJobs(), []
     await fill(direct, 3)
@@ -304,7 +297,6 @@ async def test_stopping_worker_returns_unstarted_jobs_uncounted_and_takes_no_new
     assert [each.deliveries for each in received] == [0] * 6
 
 
-@pytest.mark.quick
 async def test_stopping_worker_settles_a_job_that_ends_during_an_outage(direct, proxy, proxied):
     handler = LongJobs()
     await fill(direct, 1)

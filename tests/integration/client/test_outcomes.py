@@ -160,6 +160,7 @@ async def test_missing_exchange_fails_only_its_own_among_concurrent_calls(real):
     assert list(map(int, await bodies(real))) == [each for each in range(60) if each not in bad]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fields", "kind"), [({"exchange": "missing"}, NotFoundError), ({"amqp_properties": b"?"}, InvalidArgumentError)]
 )
@@ -171,6 +172,7 @@ async def test_invalid_message_in_a_batch_fails_no_other(real, fields, kind):
     assert await bodies(real) == [b"a", b"b"]
 
 
+@pytest.mark.slow
 async def test_rerun_skips_the_single_messages_that_are_stored_and_adds_the_rest(real):
     name = token_hex(8)
     async with real.publisher(name) as publisher:
@@ -190,6 +192,7 @@ async def test_single_message_is_refused_if_a_different_one_has_its_number(real)
             await publisher.publish(job("b"))
 
 
+@pytest.mark.quick("1")
 @pytest.mark.parametrize("first", [None, 1])
 async def test_second_replica_waits_for_the_name_and_is_told_of_its_dropped_messages(real, first):
     name = token_hex(8)
@@ -215,6 +218,7 @@ async def test_later_run_may_repeat_messages_but_not_reuse_their_numbers(real):
     assert await bodies(real) == [b"a", b"b", b"c"]
 
 
+@pytest.mark.slow
 async def test_repetition_succeeds_after_waiting_for_its_predecessor(real):
     name = token_hex(8)
     second = real.publisher(name, 1)
@@ -236,6 +240,7 @@ async def test_second_replica_fails_after_the_retry_timeout(real):
             await real.resume_publisher(name, PublishSettings(retry_timeout=0))
 
 
+@pytest.mark.slow
 async def test_resuming_replica_continues_where_the_old_one_ends(real):
     name = token_hex(8)
     async with await real.resume_publisher(name) as old:
@@ -258,6 +263,7 @@ async def test_resumed_publisher_fails_if_another_has_come_between(real):
             await late.publish(job("b"))
 
 
+@pytest.mark.slow
 async def test_publishers_of_the_same_messages_may_share_a_name(real):
     name = token_hex(8)
 

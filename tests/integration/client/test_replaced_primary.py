@@ -94,6 +94,7 @@ async def test_idle_consumer_moves_to_the_successor(store, mirror):
         assert [each.body for each in await jobs.read()] == [b"job"]
 
 
+@pytest.mark.quick("ListQueues", "DeclareExchange", "Bind")
 @pytest.mark.parametrize("name", REPEATABLE_CALLS)
 async def test_repeatable_call_is_made_again_at_the_successor(store, primary, mirror, name):
     call = REPEATABLE_CALLS[name]
@@ -172,6 +173,7 @@ async def test_large_message_that_is_resent_in_a_call_of_its_own_moves_to_the_su
     assert (primary.stored, len(mirror.stored)) == ([], 1)
 
 
+@pytest.mark.slow
 async def test_mirror_is_found_through_the_service_if_its_own_address_is_unreachable(stack, primary, mirror):
     service = TcpProxy(("127.0.0.1", primary.port), forward=Link(), backward=Link())
     await stack.enter_async_context(service)
@@ -190,6 +192,7 @@ async def test_mirror_is_found_through_the_service_if_its_own_address_is_unreach
     assert mirror.stored == [b"second"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["stream", "client"])
 async def test_watch_ends_with_the_last_stream_or_the_client(store, mirror, ending):
     consumer = await store.consume("jobs").__aenter__()

@@ -47,7 +47,7 @@ async def has_request(store):
     return (await store.queue("jobs")).status.ready
 
 
-@pytest.mark.quick
+@pytest.mark.quick("shout_async")
 @pytest.mark.parametrize("handler", [shout, shout_async])
 async def test_concurrent_requests_each_get_their_own_reply(store, handler):
     async with store.worker("jobs", handler, concurrency=2, prefetch=10):

@@ -105,6 +105,7 @@ async def finish_job_during_outage(scripted, worker, may_finish):
     await eventually(lambda: not worker.running_jobs)
 
 
+@pytest.mark.slow
 async def test_stopping_worker_waits_until_a_connected_store_returns_its_finished_job(scripted, worker, may_finish):
     running = asyncio.create_task(worker.run())
     await finish_job_during_outage(scripted, worker, may_finish)
@@ -124,6 +125,7 @@ async def test_worker_that_stops_during_an_outage_logs_its_results(scripted, wor
     assert "messages=1" in line
 
 
+@pytest.mark.slow
 async def test_worker_redials_once_in_each_outage_in_which_it_has_jobs(scripted, worker, redials):
     async def survive_outage():
         await scripted.go_down()

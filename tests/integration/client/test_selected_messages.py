@@ -142,7 +142,6 @@ def test_selector_with_an_empty_generator_is_refused(field):
         Selector(**{field: iter([])}, reason="rejected")
 
 
-@pytest.mark.quick
 async def test_selector_keeps_the_values_that_it_was_given(store):
     names, headers = ["m3"], {"half": "1"}
     selectors = [

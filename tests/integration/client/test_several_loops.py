@@ -30,6 +30,7 @@ def use_two_loops(address, is_first_closed, second_body):
     asyncio.new_event_loop().run_until_complete(last_task())
 
 
+@pytest.mark.quick("False--mirror")
 @pytest.mark.parametrize("entry", ["primary", "mirror"])
 @pytest.mark.parametrize(("is_first_closed", "second_body"), [(True, b"second"), (False, b"")])
 async def test_client_publishes_and_closes_on_its_second_loop(tmp_path, entry, is_first_closed, second_body):

@@ -70,6 +70,7 @@ async def read(subscription, count):
     return samples
 
 
+@pytest.mark.slow
 async def test_deliveries_arrive_once_and_in_order_beside_one_that_fails(attachment):
     subscription, publisher = await attachment.subscribe("/local"), await attachment.publisher("/local")
     with count_calls(publisher._stub, "DrainPublisher") as drains:
@@ -85,6 +86,7 @@ async def test_deliveries_arrive_once_and_in_order_beside_one_that_fails(attachm
     assert drains.call_count < 10
 
 
+@pytest.mark.slow
 async def test_deliveries_to_another_node_are_confirmed(services, attachment):
     async with ConduitClient.from_secret(services.secret("ConduitNode", "far")) as far, far.attach() as other:
         subscription, publisher = await other.subscribe("/remote"), await attachment.publisher("/remote")
@@ -93,6 +95,7 @@ async def test_deliveries_to_another_node_are_confirmed(services, attachment):
         assert sorted(await read(subscription, 1 + len(SAMPLES))) == [*SAMPLES, b"first"]
 
 
+@pytest.mark.slow
 async def test_durable_delivery_waits_alone_and_is_stored_when_it_returns(conduit, attachment):
     subscription, publisher = await attachment.subscribe("/kept"), await attachment.publisher("/kept")
     waiting = [asyncio.create_task(publisher.deliver([sample], durable=True)) for sample in SAMPLES[:20]]
@@ -104,6 +107,7 @@ async def test_durable_delivery_waits_alone_and_is_stored_when_it_returns(condui
     assert await conduit.delete_subscription("kept") == 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("slow", [Slow.SLOW_END, Slow.SLOW_DROP], ids=["end", "drop"])
 async def test_shared_request_does_not_overflow_a_small_queue_that_is_read(attachment, slow):
     subscription = await attachment.subscribe("/small", slow=slow, queued_samples=100)
@@ -117,6 +121,7 @@ async def test_shared_request_does_not_overflow_a_small_queue_that_is_read(attac
     assert received == SAMPLES[:120]
 
 
+@pytest.mark.quick("current-limited")
 @pytest.mark.parametrize(
     ("node", "options", "is_spaced"),
     [
@@ -144,6 +149,7 @@ async def test_calls_are_answered_one_by_one_only_if_a_queue_may_overflow(
     assert (results.call_count >= 99) if is_spaced else (results.call_count < 10)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "options"),
     [
@@ -248,6 +254,7 @@ async def test_only_an_offer_that_is_never_used_warns(outfeed, caplog):
     assert "an offer has sent nothing" in caplog.text
 
 
+@pytest.mark.slow
 async def test_tight_router_loop_keeps_its_order_and_lets_other_tasks_run(tmp_path):
     async with router.world(tmp_path) as world:
         turns, received = [], []

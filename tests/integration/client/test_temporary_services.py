@@ -61,6 +61,7 @@ def test_routers_and_conduit_nodes_find_each_other_on_their_new_ports():
             services.address_of("Router", "east-0", listener="amqp")
 
 
+@pytest.mark.slow
 async def test_external_spill_is_replaced_keeps_its_data_in_an_outage_and_ends():
     spill = resource("Spill", "shared", {"url": "redis://127.0.0.1:1"})
     node = resource("ConduitNode", "plant", {"spillRef": {"name": "shared"}})
@@ -92,6 +93,7 @@ def test_unusable_manifest_is_named(tmp_path, name, content, problem):
         pass
 
 
+@pytest.mark.slow
 def test_services_run_a_kustomization_with_the_values_that_helm_writes(tmp_path):
     (tmp_path / "kustomization.yaml").write_text("resources: [store.yaml]")
     store = json.dumps(resource("Store", "shop", {}))

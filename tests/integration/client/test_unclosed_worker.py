@@ -46,11 +46,13 @@ def test_job_on_its_last_attempt_finishes_with_its_pool_and_files_and_the_next_k
     assert run(unclosed_programs.job_needs_a_pool, **{"x-delivery-limit": 0}) == (["first"], 1, "")
 
 
+@pytest.mark.slow
 def test_job_that_arrives_during_the_pause_does_not_start_and_keeps_its_attempt(run):
     result = run(unclosed_programs.job_arrives_during_the_pause, **{"x-delivery-limit": 0})
     assert result == (["first", "second"], 1, "")
 
 
+@pytest.mark.quick("fork-handler_acknowledges_too_late")
 @pytest.mark.parametrize(
     "program",
     [
@@ -67,6 +69,7 @@ def test_job_that_runs_into_the_cleanup_stays_in_the_queue(run, program):
     assert "messages=1" in log
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "program",
     [
@@ -80,11 +83,13 @@ def test_exit_hook_that_ends_the_worker_finishes_a_job_of_any_length(run, progra
     assert run(program) == (["first"], 1, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("run", ["script"], indirect=True)
 def test_worker_that_starts_after_the_main_thread_finishes_its_job_between_the_last_thread_and_the_hooks(run):
     assert run(unclosed_programs.worker_starts_after_the_main_thread) == (["first"], 1, "")
 
 
+@pytest.mark.slow
 def test_only_the_first_start_of_a_worker_replaces_the_shutdown_of_threads(broker, shared_store):
     program = f"""
 import threading
@@ -106,6 +111,7 @@ def test_ctrl_c_ends_the_wait_for_a_job(run):
     assert run(unclosed_programs.ctrl_c_interrupts_the_wait)[:2] == ([], 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "program", [unclosed_programs.free_slot_serves_a_pool_task, unclosed_programs.job_starts_during_the_wait]
 )
@@ -126,6 +132,7 @@ def test_program_without_a_worker_keeps_the_order_of_its_hooks(run):
     assert run(unclosed_programs.hook_expects_the_temporary_directory_to_be_gone) == (["cleanup"], 2, "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "program",
     [

@@ -50,6 +50,7 @@ def received(subscription, count):
     return samples
 
 
+@pytest.mark.slow
 async def test_publisher_for_each_request_is_closed_without_the_garbage_collector(client, caplog):
     attachment, orders = client.attach(), [b"%d" % number for number in range(20)]
     subscription = attachment.subscribe("/orders")
@@ -94,6 +95,7 @@ async def test_publisher_stays_open_while_a_method_or_a_copy_refers_to_it(client
     assert (publish([b"1"]).accepted, duplicate.publish([b"2"]).accepted) == (1, 1)
 
 
+@pytest.mark.slow
 async def test_samples_without_a_subscriber_cause_one_warning_for_all_publishers(client, caplog):
     attachment = client.attach()
     for _ in range(5):

@@ -353,7 +353,6 @@ async def own_queue(store):
     await store.delete_queue("own")
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("prefetch", [2, 20])
 async def test_failing_jobs_wait_while_later_ones_proceed(store, own_queue, prefetch):
     await fill(store, 20, own_queue)
@@ -416,7 +415,6 @@ async def test_finished_jobs_are_acknowledged_while_the_next_one_blocks_their_th
         release.set()
 
 
-@pytest.mark.quick
 async def test_acknowledgements_are_reported_together_at_a_flush(store, monkeypatch):
     monkeypatch.setattr("forebay.client.store.settlement_sender.REPORT_SECONDS", 3600)
     await fill(store, 20)

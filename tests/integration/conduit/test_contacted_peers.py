@@ -73,6 +73,7 @@ async def test_other_host_is_refused_on_the_port_of_a_listed_peer(is_connected):
                 assert len(device.participant.node.sessions.peers) == is_connected
 
 
+@pytest.mark.slow
 async def test_peer_with_several_addresses_is_reached_at_the_listed_one():
     async with (
         Node(settings(listen="udp/0.0.0.0:0")) as hub,

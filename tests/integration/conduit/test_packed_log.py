@@ -32,7 +32,7 @@ def small_blocks(monkeypatch):
     monkeypatch.setattr(subscriptions, "BLOCK_ENTRIES", 10)
 
 
-@pytest.mark.quick
+@pytest.mark.quick("100")
 @pytest.mark.parametrize("batch", [1, 100])
 async def test_packing_keeps_all_positions_and_reports_the_memory_of_redis(stored, valkey, batch):
     async def memory():

@@ -42,8 +42,8 @@ async def status(console, method, path, **options):
         return response.status
 
 
+@pytest.mark.quick("/?token=\\xe9", "/static/console.js")
 @pytest.mark.parametrize("path", ["/", "/?token=", "/?token=wrong", "/?token=é", "/static/console.js", PURGE])
-@pytest.mark.quick
 async def test_nothing_is_served_without_the_token(url, path):
     async with aiohttp.ClientSession(url.origin()) as session, session.get(path) as response:
         assert response.status == 401

@@ -91,7 +91,7 @@ async def test_refusal_is_reported_and_a_rerun_moves_the_rest_in_order(load):
     await assert_moved(mover)
 
 
-@pytest.mark.quick("RabbitMqMigration", "MosquittoMigration", "DeltaArchive", "ParquetArchive", "ArchiveReplay")
+@pytest.mark.slow
 async def test_completed_move_survives_a_power_loss_and_a_rerun_adds_nothing(load):
     mover = await load()
     assert await mover.run()
@@ -101,6 +101,7 @@ async def test_completed_move_survives_a_power_loss_and_a_rerun_adds_nothing(loa
     await assert_moved(mover)
 
 
+@pytest.mark.quick("HistoryStream")
 async def test_power_loss_during_a_write_loses_and_repeats_nothing(load):
     mover = await load()
     await mover.run_into_crash(loses_power=True)
@@ -108,6 +109,7 @@ async def test_power_loss_during_a_write_loses_and_repeats_nothing(load):
     await assert_moved(mover, may_repeat=mover.may_repeat)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "load",
     [each if each in RESENDING else pytest.param(each, marks=pytest.mark.slow) for each in MOVERS],
@@ -120,15 +122,7 @@ async def test_write_whose_confirm_is_lost_is_not_repeated(load):
     await assert_moved(mover, may_repeat=mover.may_repeat)
 
 
-@pytest.mark.quick(
-    "RabbitMqMigration",
-    "MosquittoMigration",
-    "Shovel",
-    "DeadLetterReplay",
-    "ParquetArchive",
-    "ArchiveReplay",
-    "HistoryStream",
-)
+@pytest.mark.quick("Shovel", "DeadLetterReplay")
 async def test_tenants_with_the_same_names_get_only_their_own_messages(load):
     mover, other = await load("shop"), await load("/")
     assert await mover.run()
@@ -138,6 +132,7 @@ async def test_tenants_with_the_same_names_get_only_their_own_messages(load):
     await assert_moved(other)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("load", [MosquittoMigration], indirect=True)
 async def test_session_without_messages_is_durable_when_the_migration_ends(load):
     mover = await load()
@@ -146,6 +141,7 @@ async def test_session_without_messages_is_durable_when_the_migration_ends(load)
     await mover.run_into_crash(loses_power=True)
 
 
+@pytest.mark.slow
 def test_all_code_that_forwards_messages_belongs_to_a_mover():
     forwards = re.compile(r"forwarding=(True|not)|\.migrate_batch\(|\.load_mqtt_state\(")
     files = [file for top in ("services", "operator", "spark") for file in (CHECKOUT / top).rglob("*.py")]

@@ -86,7 +86,7 @@ def check(disk, owner):
             store.close()
 
 
-@pytest.mark.quick
+@pytest.mark.quick("memory-1.5-new file")
 @pytest.mark.parametrize("earlier", [0, 1], ids=["new file", "started file"])
 @pytest.mark.parametrize("files", [0.5, 1.5, 3.5])
 async def test_batch_survives_a_power_loss_right_after_its_put_in_every_file_that_it_spans(disk, earlier, files):

@@ -140,7 +140,6 @@ async def test_partly_handled_send_reports_dropped_and_unknown_messages(stub):
     assert (error.code, error.facts["dropped"], error.facts["unknown"]) == (StatusCode.UNKNOWN, "1", "2")
 
 
-@pytest.mark.quick
 async def test_requests_pass_between_stubs_and_threads(stub, attach, alice):
     async def echo(thread, message):
         thread.reply(message, "echo", message.body)

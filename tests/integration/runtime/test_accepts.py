@@ -66,7 +66,6 @@ async def test_waiting_calls_are_accepted_together():
     assert iterations < 2 * len(calls)  # grpc.aio alone takes at least three for each.
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize(("concurrent_calls", "is_saturated"), [(5, False), (50, False), (500, True)])
 async def test_server_is_saturated_only_if_calls_use_up_its_accepts(concurrent_calls, is_saturated):
     async with serving(echo) as (server, channel):

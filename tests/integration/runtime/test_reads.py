@@ -50,6 +50,7 @@ async def test_cancelled_read_takes_its_request_out_of_grpc(is_malformed, caplog
     assert "Exception in callback" not in caplog.text
 
 
+@pytest.mark.quick("iteration-unary_stream-plain", "iteration-stream_stream-intercepted")
 @pytest.mark.parametrize(
     "interceptors", [[], [UnaryStreamInterceptor(), StreamStreamInterceptor()]], ids=["plain", "intercepted"]
 )

@@ -34,6 +34,7 @@ async def while_idle(channel, call):
     return summary
 
 
+@pytest.mark.quick("fields1-nothing")
 @pytest.mark.parametrize(("fields", "expected"), [({}, "empty responses"), ({"first": 1}, "nothing")])
 async def test_only_an_empty_request_asks_a_store_for_heartbeats(store, fields, expected):
     async with running(store) as channel:
@@ -41,6 +42,7 @@ async def test_only_an_empty_request_asks_a_store_for_heartbeats(store, fields, 
         assert await while_idle(channel, await opened(StoreServiceStub(channel).Publish(), *requests)) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("metadata", "expected"), [((), "empty responses"), ([("forebay-heartbeats", "off")], "nothing")]
 )
@@ -57,6 +59,7 @@ async def test_outfeed_answers_an_empty_batch_exactly_once(tmp_path):
         assert await while_idle(channel, call) == "nothing"
 
 
+@pytest.mark.slow
 async def test_conduit_node_answers_an_empty_batch_exactly_once(tmp_path):
     async with running(ConduitServer(tmp_path / "conduit", "press")) as channel:
         stub = ConduitServiceStub(channel)
@@ -69,6 +72,7 @@ async def test_conduit_node_answers_an_empty_batch_exactly_once(tmp_path):
         assert await while_idle(channel, await opened(stream, conduit_pb2.PublishRequest())) == "nothing"
 
 
+@pytest.mark.slow
 async def test_silent_stream_with_a_keepalive_of_10_seconds_stays_connected(store, monkeypatch):
     speed = 100  # gRPC has its own clock, so both intervals are scaled instead.
     monkeypatch.setattr(server, "ALLOWED_PING_SECONDS", server.ALLOWED_PING_SECONDS / speed)

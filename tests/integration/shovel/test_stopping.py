@@ -63,7 +63,6 @@ async def test_recipient_that_hangs_leaves_only_its_unconfirmed_messages(deploym
     await until_depth(source, "in", len(JOBS) - 10)
 
 
-@pytest.mark.quick
 async def test_stop_acknowledges_the_confirmed_part_of_a_batch(deployment, source, monkeypatch):
     async def work(thread, job):
         received.append(job)

@@ -32,7 +32,6 @@ def compactor(valkey: Valkey) -> Iterator[Compactor]:
         yield instance
 
 
-@pytest.mark.quick
 async def test_commit_replaces_closed_segments_ahead_of_the_open_segment(filled, compactor, valkey):
     commit = compact(compactor, "peer")
     assert commit.done
@@ -263,7 +262,6 @@ async def test_only_the_first_of_two_concurrent_compactions_commits(filled, comp
     assert not await valkey.command("KEYS", "*:C:*")
 
 
-@pytest.mark.quick
 async def test_commit_aborts_if_a_staged_output_expired(filled, compactor, valkey):
     compaction = stage(compactor, "peer")
     compactor.abandon(compaction.outputs[:1])

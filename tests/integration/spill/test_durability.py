@@ -74,6 +74,7 @@ async def until_durable(writing):
     await (await writing).wait()
 
 
+@pytest.mark.quick("append-timed out-always", "dead letter-timed out-everysec")
 @pytest.mark.parametrize("durability", ["everysec", "always"])
 @pytest.mark.parametrize(("write", "sync"), [*((each, "timed out") for each in WRITES), ("append", "rejected")])
 async def test_spool_write_is_not_durable_while_syncs_fail(valkey, replies, durability, write, sync):
@@ -122,6 +123,7 @@ async def test_durability_wait_fails_if_redis_restarts_before_the_sync(replies, 
         await durable.wait()
 
 
+@pytest.mark.slow
 async def test_append_that_fills_redis_reports_the_stored_part_and_waits_for_its_sync(replies, spool, valkey):
     entries = [bytes([number]) * scripts.BATCH_BYTES for number in range(8)]
     used = (await valkey.command("INFO", "memory"))["used_memory"]

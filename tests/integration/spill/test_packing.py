@@ -40,6 +40,7 @@ def before_commit(monkeypatch, action):
     monkeypatch.setattr(Compactor, "commit_packed", act_and_commit)
 
 
+@pytest.mark.slow
 async def test_json_shrinks_to_a_quarter_and_keeps_its_counts_and_order(valkey, backlog):
     entries = readings(5000)
     await backlog.append(Kind.BACKLOG, [*entries, *entries[:10]])
@@ -85,6 +86,7 @@ async def test_a_few_articles_keep_their_one_stream_until_some_have_to_be_droppe
     assert await drain(articles) == tokens(12, 3)
 
 
+@pytest.mark.quick("30000")
 @pytest.mark.parametrize("rotate_bytes", [30_000, 1_000_000])
 async def test_entries_that_do_not_shrink_are_left_alone_between_those_that_do(valkey, backlog, rotate_bytes):
     noise = [Random(seed).randbytes(1000) for seed in range(100)]
@@ -107,6 +109,7 @@ async def test_a_segment_is_packed_although_its_head_does_not_shrink(valkey, bac
     assert await drain(backlog, 256) == entries
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("keep", [False, True])
 async def test_message_ids_are_omitted_unless_they_are_to_be_kept(valkey, articles, keep):
     entries = tokens(1500)
@@ -166,6 +169,7 @@ async def test_holder_that_keeps_overtaking_the_job_is_no_failure(valkey, backlo
     assert drained + await drain(backlog) == entries
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_packed", [False, True])
 async def test_unread_part_of_the_resend_stream_is_compacted_without_repeating_entries(valkey, articles, is_packed):
     entries = tokens(6000)
@@ -274,6 +278,7 @@ async def test_step_on_a_full_redis_stays_small_where_entries_are_far_above_the_
     assert await drain(backlog, 500) == entries
 
 
+@pytest.mark.quick("deleted")
 @pytest.mark.parametrize("damage", ["deleted", "garbled"])
 async def test_damaged_block_is_reported_as_a_loss_and_the_others_are_delivered(valkey, damage):
     async with connect(valkey.url) as spill:

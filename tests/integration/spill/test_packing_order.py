@@ -17,6 +17,7 @@ from support.spill.packing import compaction_task
 articles, backlog = packable_spools.articles, packable_spools.backlog
 
 
+@pytest.mark.quick("outfeed")
 @pytest.mark.parametrize("service", ["router", "outfeed"])
 async def test_streams_on_both_sides_of_a_packed_one_keep_their_order(valkey, backlog, articles, service):
     spool, entries = {"router": (backlog, readings(900)), "outfeed": (articles, tokens(900))}[service]

@@ -20,6 +20,7 @@ async def queue_with_a_job(server, connect, version, arguments):
     return channel
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("version", "arguments", "expected"),
     [
@@ -42,6 +43,7 @@ async def test_only_rejections_count_toward_the_delivery_limit_since_4_3(server,
     assert deliveries == expected
 
 
+@pytest.mark.quick("failed-basic_reject")
 @pytest.mark.parametrize(
     ("kind", "requeue"), [("all", "basic_nack"), ("failed", "basic_reject"), ("returned", "basic_nack")]
 )

@@ -122,7 +122,6 @@ async def test_exposed_listener_admits_anonymous_clients_only_once_it_is_listed(
     assert device("", "").code == 0
 
 
-@pytest.mark.quick
 @pytest.mark.parametrize("change", [{"anonymousListeners": ["ws"]}, {"anonymousUser": "fleet"}], ids=str)
 async def test_anonymous_client_is_disconnected_when_its_login_is_withdrawn(server, device, change):
     anonymous, known = device("", ""), device("a")

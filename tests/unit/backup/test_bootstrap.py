@@ -105,6 +105,7 @@ async def test_storage_of_a_replica_that_never_had_a_primary_is_cleared(tmp_path
     assert not list(directory.iterdir())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["catalog.json", "data/queues/a", "data/persistent/1", "retained", "notes"])
 async def test_any_other_file_of_such_a_replica_is_data(tmp_path, name):
     await start_without_a_primary(directory := tmp_path / "shop.main")

@@ -73,6 +73,7 @@ def test_every_condition_reason_is_documented():
     assert set(documented) == reasons_in_code() | conduit | refusals | constants
 
 
+@pytest.mark.slow
 def test_every_alert_is_documented_with_its_severity_and_time():
     documented = {
         (name, "critical" if bold else "warning", time)
@@ -83,6 +84,7 @@ def test_every_alert_is_documented_with_its_severity_and_time():
     assert documented == {(rule["alert"], rule["labels"]["severity"], rule.get("for", "0m")) for rule in rules}
 
 
+@pytest.mark.quick("allNamespaces")
 @pytest.mark.parametrize("path", re.findall(r"--set '?([A-Za-z.]+)=", PAGES))
 def test_chart_values_used_in_the_docs_exist(path):
     value = yaml.safe_load((CHART / "values.yaml").read_text())

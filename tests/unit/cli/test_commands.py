@@ -48,6 +48,7 @@ def test_version_command_prints_the_package_version(forebay):
     assert json.loads(forebay("version", "--output", "json")[1]) == {"version": version("forebay")}
 
 
+@pytest.mark.slow
 def test_validate_prints_the_number_of_valid_resources(forebay):
     status, out, _ = forebay("validate", "-f", QUICKSTART)
     assert status == 0

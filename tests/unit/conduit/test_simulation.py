@@ -33,6 +33,7 @@ def check(seed):
     assert result.confirmed_calls
 
 
+@pytest.mark.quick("4", "5", "8", "14", "17", "18", "19", "21")
 @pytest.mark.parametrize("seed", range(len(SCENARIOS)))
 def test_each_scenario_keeps_the_promises_of_deliver(seed):
     check(seed)
@@ -44,6 +45,7 @@ def test_seed_that_has_found_a_fault_passes(seed):
     check(seed)
 
 
+@pytest.mark.slow
 def test_counting_the_branches_leaves_a_run_unchanged():
     with counted_branches() as branches:
         counted = simulate(0)

@@ -55,6 +55,7 @@ def reload(tmp_path):
     return reload
 
 
+@pytest.mark.quick("spec2-allowed2", "spec3-allowed3")
 @pytest.mark.parametrize(
     ("spec", "allowed"),
     [

@@ -45,6 +45,7 @@ async def rig(tmp_path):
     await rig.stop()
 
 
+@pytest.mark.quick("False-added first", "True-at once")
 @pytest.mark.parametrize("between", [[OLD], [OLD, NEW], []], ids=["at once", "added first", "removed first"])
 @pytest.mark.parametrize("restarts", [False, True])
 async def test_successor_adopts_the_data_in_any_order(rig, between, restarts):

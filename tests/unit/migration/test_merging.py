@@ -47,6 +47,7 @@ def edit(file, old, new):
     file.write_text(file.read_text().replace(old, new))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sources", [(export(), MOSQUITTO), (MOSQUITTO, export())], ids=["rabbitmq", "mosquitto"])
 def test_two_brokers_merge_into_one_store_without_each_others_limits(run, to, sources):
     for source in sources:

@@ -111,6 +111,7 @@ def _quoted(name):
     return "'" + name.replace("'", "''") + "'"
 
 
+@pytest.mark.quick("1", "3")
 @pytest.mark.parametrize(
     ("text", "message"),
     [

@@ -46,6 +46,7 @@ def fill(queues):
     queues.commit()
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("has_time", [True, False])
 async def test_stop_uses_no_barrier_and_keeps_the_log_when_time_runs_out(disk, monkeypatch, has_time):
     monkeypatch.setattr(open_journals, "CLOSING_SECONDS", 600 if has_time else 0)
@@ -58,7 +59,7 @@ async def test_stop_uses_no_barrier_and_keeps_the_log_when_time_runs_out(disk, m
         assert await restarted.found() == queues.expected
 
 
-@pytest.mark.quick("reclaim-False", "trim-True")
+@pytest.mark.quick("reclaim-False")
 @pytest.mark.parametrize("has_time", [True, False])
 @pytest.mark.parametrize("work", ["trim", "reclaim"])
 async def test_stop_does_not_wait_for_a_running_barrier(disk, stalled_syncs, monkeypatch, work, has_time):

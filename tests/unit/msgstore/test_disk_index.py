@@ -78,6 +78,7 @@ def test_missing_index_directory_is_created(open_index):
     assert (usage, len(index)) == (None, 0)
 
 
+@pytest.mark.slow
 def test_index_grows_beyond_its_initial_map_size(open_index, monkeypatch):
     monkeypatch.setattr("forebay.msgstore.bodies.disk_index.INITIAL_MAP_SIZE", 1 << 16)
     index, _ = open_index(None)

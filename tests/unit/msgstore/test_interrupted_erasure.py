@@ -50,6 +50,7 @@ async def interrupted_erasures(erase):
         yield disk, queues.expected
 
 
+@pytest.mark.quick("erase_index-kill")
 @pytest.mark.parametrize("power_loss", [False, True], ids=["kill", "power loss"])
 @pytest.mark.parametrize("erase", [erase_index, erase_directory])
 async def test_interrupted_erasure_leaves_the_whole_queue_or_nothing(erase, power_loss):

@@ -91,6 +91,7 @@ def test_an_index_that_closes_too_late_for_a_checkpoint_loses_nothing(disk, monk
     assert seqs(QueueIndex(disk.after_power_loss(), "a")) == [0, 1, 2]
 
 
+@pytest.mark.slow
 def test_one_message_takes_little_memory_wherever_it_is_in_its_segment(disk):
     index = QueueIndex(disk, "a")
     tracemalloc.start()

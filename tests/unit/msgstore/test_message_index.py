@@ -104,6 +104,7 @@ def test_releasing_an_entry_does_not_affect_adjacent_entries(index, removed):
     assert index.find(IDS[:4]) == [None] * 4
 
 
+@pytest.mark.quick("disk")
 def test_adjacent_entries_have_independent_reference_counts(index):
     index.insert([IndexEntry(IDS[0], 0, 7, 2), IndexEntry(IDS[1], 1, 7, 3)])
     assert index.release(IDS[:2]) == []

@@ -44,6 +44,7 @@ async def restart(disk):
         return record(queues.storage.damage)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("names", [INDEX, BODIES], ids=["index", "bodies"])
 async def test_only_new_damage_is_counted_at_a_start(disk, tmp_path, names):
     async with opened(disk) as queues:
@@ -54,6 +55,7 @@ async def test_only_new_damage_is_counted_at_a_start(disk, tmp_path, names):
         assert not await restart(disk)
 
 
+@pytest.mark.quick("index")
 @pytest.mark.parametrize("names", [INDEX, BODIES], ids=["index", "bodies"])
 async def test_damage_that_a_read_has_found_is_not_counted_at_a_start(disk, tmp_path, names):
     async with opened(disk) as queues:
@@ -76,6 +78,7 @@ async def test_recorded_damage_still_calls_for_a_repair_and_keeps_a_queue_from_l
     assert not disk.exists(MARKER)
 
 
+@pytest.mark.slow
 async def test_places_are_forgotten_with_their_file(disk, tmp_path):
     async with opened(disk) as queues:
         await fill(queues, INDEX)

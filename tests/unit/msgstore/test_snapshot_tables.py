@@ -9,6 +9,8 @@ from forebay.msgstore import MessageStore, SlabIndex, StoreSettings
 from support.common.message_stores import ids, lost, puts
 from support.common.power_loss import PowerLossDisk
 
+pytestmark = pytest.mark.slow
+
 SNAPSHOT = "persistent/index.snapshot"
 SIZE = 8
 NUMBERS = range(5000)
@@ -33,7 +35,6 @@ async def fill(disk, removed=()):
         return describe(store)
 
 
-@pytest.mark.quick("dense")
 @pytest.mark.parametrize("removed", [(), NUMBERS[::7]], ids=["dense", "free slots"])
 async def test_start_reuses_the_tables(removed, monkeypatch):
     disk = PowerLossDisk()
@@ -50,7 +51,6 @@ async def test_start_reuses_the_tables(removed, monkeypatch):
         assert lost(store, [*range(6000, 7000), *NUMBERS[1::7]], SIZE) == []
 
 
-@pytest.mark.quick("damaged")
 @pytest.mark.parametrize("fault", ["damaged", "truncated", "another hash"])
 async def test_entries_suffice_if_the_tables_are_of_no_use(fault):
     disk = PowerLossDisk()

@@ -74,6 +74,7 @@ async def syncs_of_trims(number):
     return syncs
 
 
+@pytest.mark.slow
 async def test_syncs_of_a_trim_do_not_grow_with_the_number_of_queues():
     assert await syncs_of_trims(checkpoint_group.MIN_MEMBERS) == await syncs_of_trims(60)
 
@@ -182,7 +183,7 @@ async def interrupted_runs(seed, interrupt, first=1, step=1):
         yield disk, allowed, queues.storage
 
 
-@pytest.mark.quick("0-1")
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [1, 2, 3])
 @pytest.mark.parametrize("seed", long_except([0], range(2), "a further seed"))
 async def test_power_loss_at_any_operation_of_a_group_keeps_whole_commits(groups, no_threads, seed, first):
@@ -193,7 +194,7 @@ async def test_power_loss_at_any_operation_of_a_group_keeps_whole_commits(groups
         await check_recovery(disk.after_power_loss(random.Random(disk.operations)), allowed)
 
 
-@pytest.mark.quick("group-killed in the sync", "own syncs-reported")
+@pytest.mark.slow
 @pytest.mark.parametrize("killed", [False, True], ids=["reported", "killed in the sync"])
 @pytest.mark.parametrize("members", [1, 100], ids=["group", "own syncs"])
 async def test_failed_sync_loses_nothing_although_the_next_process_sees_its_pages(
@@ -274,18 +275,7 @@ def checkpoint(queues):
     queues.indexes[NAMES[0]].checkpoint()
 
 
-@pytest.mark.quick(
-    "<lambda>-1",
-    "checkpoint-1",
-    "checkpoint-2",
-    "checkpoint-3",
-    "reopen-1",
-    "reopen-2",
-    "reopen-3",
-    "recreate-1",
-    "recreate-2",
-    "recreate-3",
-)
+@pytest.mark.quick("reopen-2")
 @pytest.mark.parametrize("barrier", range(1, 6))
 @pytest.mark.parametrize("action", [lambda _: None, checkpoint, reopen, recreate], ids=lambda each: each.__name__)
 async def test_queue_is_usable_between_the_steps_of_its_checkpoint(groups, barrier, action):

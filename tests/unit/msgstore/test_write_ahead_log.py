@@ -27,6 +27,7 @@ def small_parts(monkeypatch):
     use_small_parts(monkeypatch)
 
 
+@pytest.mark.quick("append sync")
 @pytest.mark.parametrize(
     "steps",
     ["append sync", "append rotate sync", "append rotate commit", "commit append rotate append rotate append sync"],
@@ -80,7 +81,7 @@ async def test_power_loss_at_any_operation_of_a_recovery_loses_nothing():
     assert operation > 40
 
 
-@pytest.mark.quick("1", "2")
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("seed", range(5))
 async def test_random_commits_survive_a_power_loss(seed):
     allowed = []
@@ -104,6 +105,7 @@ async def move_message(queues, *, sync):
     return [before, queues.expected]
 
 
+@pytest.mark.quick("close-queues/a")
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("save", ["save_logged", "checkpoint", "close"])
 async def test_saved_index_is_never_ahead_of_the_rest_of_an_unsynced_commit(save, name):
@@ -114,6 +116,7 @@ async def test_saved_index_is_never_ahead_of_the_rest_of_an_unsynced_commit(save
     await check_recovery(disk, allowed)
 
 
+@pytest.mark.quick("checkpoint-False")
 @pytest.mark.parametrize("appended", [False, True])
 @pytest.mark.parametrize("call", ["sync", "checkpoint", "close"])
 async def test_changes_of_an_index_are_durable_after_a_sync_checkpoint_or_close(call, appended):
@@ -227,6 +230,7 @@ async def test_log_that_has_lost_synced_records_at_its_end_is_reported_after_a_p
         assert queues.storage.damage.take().by_owner == {"": Finding(records=1)}
 
 
+@pytest.mark.quick("4", "6")
 @pytest.mark.parametrize("seed", range(8))
 async def test_power_loss_during_a_commit_is_no_damage(seed):
     async with opened(PowerLossDisk()) as queues:
@@ -357,6 +361,7 @@ async def test_damage_to_one_queue_keeps_the_marks_of_another():
         assert queues.indexes["queues/b"].marks() == {b"mark": 2}
 
 
+@pytest.mark.quick("1", "4", "9")
 @pytest.mark.parametrize("operation", range(1, 10))
 async def test_power_loss_while_an_index_is_recreated_revives_nothing(operation):
     disk = PowerLossDisk()

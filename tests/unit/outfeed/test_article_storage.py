@@ -141,6 +141,7 @@ async def test_history_is_written_again_after_a_failed_sync_before_the_log_forge
         assert all(map(storage.history.seen, KEYS))
 
 
+@pytest.mark.slow
 async def test_any_failed_sync_during_recovery_is_explained_and_the_next_attempt_succeeds(tmp_path, clock):
     async with open_article_storage(tmp_path / "killed", clock) as storage:
         await store_articles(storage)

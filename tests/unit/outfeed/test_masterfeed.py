@@ -76,6 +76,7 @@ async def converse(server, intake, text):
     return b"".join(answer for batch in batches for answer in batch.answers)
 
 
+@pytest.mark.quick("bare LF-IHAVE")
 @pytest.mark.parametrize("verb", [b"TAKETHIS", b"IHAVE"])
 @pytest.mark.parametrize(
     "decoy", [b"", b"X-Old-Message-ID: %b\r\n", b"X-Note: text\nMessage-ID: %b\r\n"], ids=["none", "header", "bare LF"]
@@ -347,6 +348,7 @@ async def test_article_is_fanned_out_even_if_the_offer_is_canceled(intake):
     assert verdicts(await offer(intake, content("a"))) == [DUPLICATE]
 
 
+@pytest.mark.slow
 async def test_refusal_of_a_canceled_offer_is_not_logged_as_an_exception(intake, monkeypatch):
     unhandled = []
     monkeypatch.setattr(asyncio.get_running_loop(), "call_exception_handler", unhandled.append)
@@ -432,6 +434,7 @@ async def test_check_defers_an_article_that_is_being_written(intake):
 # Full storage
 
 
+@pytest.mark.quick("log")
 @pytest.mark.parametrize(
     ("part", "method", "error", "later"),
     [

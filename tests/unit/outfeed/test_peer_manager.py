@@ -173,6 +173,7 @@ async def test_articles_pending_at_startup_are_counted_as_offered(harness, fake_
     assert (counters.offered, counters.queued, counters.imbalance) == (2, 2, 0)
 
 
+@pytest.mark.quick("[True, True]", "[False]")
 @pytest.mark.parametrize("calls", [[True], [True, True], [False], [True, False]], ids=str)
 async def test_pause_lasts_across_a_restart_until_resume(tmp_path, fake_connections, calls):
     async with open_component_harness(tmp_path) as before:

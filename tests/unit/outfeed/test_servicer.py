@@ -187,6 +187,7 @@ async def test_request_with_too_many_articles_is_refused(servicer, intake):
     assert intake.offered == []
 
 
+@pytest.mark.slow
 async def test_listing_refuses_more_names_than_there_can_be_peers(configured):
     assert len((await configured.ListPeers(pb.ListPeersRequest(peers=["a"] * 2040), None)).peers) == 2040
     with pytest.raises(InvalidArgumentError, match=r"peers.* 2041 items"):
@@ -376,6 +377,7 @@ async def test_pause_and_resume_change_the_peer_state(configured):
     assert resumed.peer.state != pb.PEER_STATE_PAUSED
 
 
+@pytest.mark.slow
 async def test_resume_fails_for_a_peer_paused_in_its_spec(configured, harness):
     await harness.apply(peer_options("a", pause=True), peer_options("b"))
     with pytest.raises(FailedPreconditionError, match=r"set spec\.pause to false") as refused:

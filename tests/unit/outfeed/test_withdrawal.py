@@ -55,6 +55,7 @@ async def test_article_of_an_earlier_process_is_found(tmp_path):
         assert await withdraw(outfeed, "a", "b") == [(FINISHED, 0), (WAITING, 1)]
 
 
+@pytest.mark.slow
 async def test_lookup_reads_only_the_record_of_its_article(outfeed):
     await outfeed.offer(*map(str, range(600)))
     for _ in range(2):

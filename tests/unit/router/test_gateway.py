@@ -23,6 +23,7 @@ async def subscribe(domain, **start):
     return call
 
 
+@pytest.mark.quick("name", "correlation", "fields")
 @pytest.mark.parametrize(
     ("invalid", "field"),
     [
@@ -272,6 +273,7 @@ async def test_subscriber_gets_only_its_prefetch_of_a_parcel_and_urgent_messages
     await asyncio.gather(*sendings)
 
 
+@pytest.mark.quick("1")
 @pytest.mark.parametrize("distribution", [pb.DISTRIBUTION_UNSPECIFIED, pb.DISTRIBUTION_ONE_MEMBER])
 @scenario()
 async def test_call_that_exceeds_the_send_window_continues_in_order(domain, distribution):

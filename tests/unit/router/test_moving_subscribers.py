@@ -56,6 +56,7 @@ def times_handled(worker, name):
     return set(Counter(message.body for message in worker.handled if message.name == name and message.body).values())
 
 
+@pytest.mark.slow
 @either_address
 @pytest.mark.parametrize("long_name", ["export", "lookup"])
 @scenario(routers=2)
@@ -74,6 +75,7 @@ async def test_requests_are_answered_during_a_long_job(domain, recipient, long_n
         await export
 
 
+@pytest.mark.slow
 @either_address
 @scenario(routers=2)
 async def test_message_waits_for_the_next_subscription_however_quick_its_name_has_been(domain, recipient):
@@ -90,6 +92,7 @@ async def test_message_waits_for_the_next_subscription_however_quick_its_name_ha
     assert isinstance(export.exception(), OutcomeUnknownError)
 
 
+@pytest.mark.quick("process at another router-0")
 @pytest.mark.parametrize("prefetch", [0, 1, 8])
 @pytest.mark.parametrize("at", [0, 1], ids=["process at the same router", "process at another router"])
 @scenario(routers=2)
@@ -163,6 +166,7 @@ async def test_only_member_answers_although_it_has_returned_a_job_of_another_sen
     await asyncio.gather(shop.ask("lookup"), returned, export)
 
 
+@pytest.mark.quick("report-pool")
 @either_address
 @pytest.mark.parametrize("name", ["export", "report"])
 @scenario(routers=2)
@@ -180,6 +184,7 @@ async def test_job_that_could_outlast_the_router_waits_for_the_next_subscription
     assert times_handled(worker, name) == {1}
 
 
+@pytest.mark.quick("pool")
 @either_address
 @scenario(routers=2)
 async def test_worker_that_handles_one_message_at_a_time_loses_none(domain, recipient):
@@ -380,6 +385,7 @@ async def test_stop_is_announced_once_and_only_on_request(domain, announce_stop)
     assert "subscribe again" in str(worker.call.error)
 
 
+@pytest.mark.quick("pool")
 @either_address
 @scenario(routers=2)
 async def test_subscriber_that_drains_after_the_announcement_gets_nothing_new_and_misses_only_broadcasts(
@@ -466,6 +472,7 @@ async def test_queued_broadcasts_are_counted_if_the_subscriber_drains(domain):
     assert domain.routers[0].node.switch.dropped == {"skal-drop-disconnected": 3}
 
 
+@pytest.mark.slow
 @either_address
 @scenario(routers=2)
 async def test_request_with_a_short_timeout_is_answered_behind_one_with_a_long_timeout(domain, recipient):
@@ -536,6 +543,7 @@ async def test_request_that_cannot_go_to_the_next_subscription_is_delivered_at_o
     await export
 
 
+@pytest.mark.slow
 @scenario(routers=2)
 async def test_member_answers_the_requests_that_the_filter_of_a_staying_member_excludes(domain):
     worker, shop = await begin(domain, "pool", QUICK | {"export": 7}, prefetch=8)
@@ -548,6 +556,7 @@ async def test_member_answers_the_requests_that_the_filter_of_a_staying_member_e
     assert times_handled(worker, "lookup") == {1}
 
 
+@pytest.mark.slow
 @either_address
 @scenario(routers=2)
 async def test_request_is_answered_after_the_earlier_messages_of_its_sender(domain, recipient):
@@ -568,6 +577,7 @@ async def test_request_is_answered_after_the_earlier_messages_of_its_sender(doma
     assert times_handled(worker, "lookup") == {1}
 
 
+@pytest.mark.slow
 @either_address
 @scenario(routers=2)
 async def test_sender_that_mixes_messages_and_requests_gets_every_answer(domain, recipient):
@@ -599,6 +609,7 @@ async def test_messages_before_a_request_wait_for_a_stream_that_ends_soon(domain
     assert [message.body for message in worker.received] == [b"", b"1", b"2"]
 
 
+@pytest.mark.slow
 @either_address
 @scenario(routers=2)
 async def test_short_request_of_another_sender_ends_the_wait_of_the_first(domain, recipient):
@@ -633,6 +644,7 @@ async def test_request_cannot_overtake_messages_that_were_too_large_to_keep(doma
     assert [message.body for message in worker.received[1:]] == bodies
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("is_confirmed", [False, True])
 @scenario(routers=2)
 async def test_batch_before_a_request_is_not_lost_behind_a_job_that_outlasts_the_stop(domain, is_confirmed):

@@ -344,6 +344,7 @@ def test_paused_thread_answers_its_recipient_while_its_producer_stays_paused(pla
     run(scenario, place)
 
 
+@pytest.mark.slow
 def test_handler_that_asks_through_another_thread_gets_its_answers():
     answers = []
 
@@ -364,8 +365,8 @@ def test_handler_that_asks_through_another_thread_gets_its_answers():
     run(scenario, "process")
 
 
+@pytest.mark.slow
 @any_arrangement
-@pytest.mark.quick("('abc', 1)")
 def test_senders_outside_a_cycle_pause_in_place_of_the_thread_that_ends_it(arrangement):
     answers = []
 

@@ -58,6 +58,7 @@ def handler_that_takes(seconds, handled):
     return handle
 
 
+@pytest.mark.slow
 @scenario()
 async def test_sequential_member_gets_parcels_of_half_its_window_in_order(domain):
     handled = []
@@ -113,6 +114,7 @@ async def test_member_with_manual_ack_gets_a_job_for_each_free_slot_at_once(doma
         assert len(held) == DEFAULT_PREFETCH
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("prefetch", [0, 16])
 @scenario()
 async def test_subscriber_gets_a_job_for_each_free_slot_at_once(domain, prefetch):
@@ -147,6 +149,7 @@ async def test_neighboring_jobs_of_one_call_go_to_different_members(domain):
     assert [[int(job.body) // 4 for job in worker.received] for worker in workers] == [list(range(50))] * 4
 
 
+@pytest.mark.slow
 @scenario()
 async def test_members_share_the_jobs_by_their_speed(domain):
     handled = []
@@ -159,6 +162,7 @@ async def test_members_share_the_jobs_by_their_speed(domain):
     assert Counter(name for name, _ in handled) == pytest.approx({"one": 1600, "two": 1600, "slow": 400}, abs=80)
 
 
+@pytest.mark.slow
 @scenario()
 async def test_senders_share_a_sequential_member(domain):
     senders, served = [await domain.thread(name) for name in ("one", "two")], []

@@ -112,6 +112,7 @@ def test_messages_wait_for_a_process_that_has_lost_its_connection():
     assert switch.dropped == {"skal-drop-no-recipient": 6}
 
 
+@pytest.mark.quick("count", "recipient")
 @pytest.mark.parametrize(
     ("invalid", "notice"),
     [

@@ -203,6 +203,7 @@ async def test_subscriber_stays_until_its_reply_has_arrived(domain):
         assert seconds > 0.8
 
 
+@pytest.mark.quick("0.2-0")
 @pytest.mark.parametrize("shop_at", [0, 1])
 @pytest.mark.parametrize("latency", [0.001, 0.2])
 @scenario(routers=2)
@@ -373,6 +374,7 @@ async def test_stop_waits_until_a_slow_process_has_been_sent_everything(domain):
     assert sum([len(response.freight.parcels) async for response in call.responses]) == 2
 
 
+@pytest.mark.quick("cancel-4")
 @pytest.mark.parametrize("delay", range(6))
 @pytest.mark.parametrize("ending", ["stop", "cancel"])
 @scenario()

@@ -51,6 +51,7 @@ def store_context(directory):
     return tls.context
 
 
+@pytest.mark.quick("shop-store.news.svc-issuer0-store_context", "mq.example.com-issuer1-router_context")
 @pytest.mark.parametrize("context", [router_context, store_context])
 @pytest.mark.parametrize(("host", "issuer"), [(INSIDE, OURS), (OUTSIDE, COMPANY)])
 def test_each_name_gets_its_certificate_and_only_our_clients_pass(directory, tmp_path, context, host, issuer):

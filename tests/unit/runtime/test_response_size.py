@@ -1,9 +1,12 @@
 """Splitting responses to the default receive limit."""
 
+import pytest
+
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.runtime.grpc.response_size import DEFAULT_RECEIVE_LIMIT, split
 
 
+@pytest.mark.slow
 def test_oversized_response_is_split_within_the_limit_preserving_order():
     parcels = [pb.Parcel(messages=bytes(size)) for size in (1000, DEFAULT_RECEIVE_LIMIT - 100, 1000)]
     receipts = [pb.Receipt(first=number, extra="x" * 1000) for number in range(5000)]

@@ -108,6 +108,7 @@ async def test_source_keeps_a_message_until_the_destination_has_it(cumulative, f
         assert not source.kept
 
 
+@pytest.mark.quick("single-hop limit-silent", "cumulative-no route-refused")
 @pytest.mark.parametrize("failure", FAILURES)
 @pytest.mark.parametrize(("answer", "hops"), [("undeliverable", 0), (None, MAX_HOPS)], ids=["no route", "hop limit"])
 async def test_source_keeps_an_undeliverable_message_until_its_dead_letter_is_stored(cumulative, answer, hops, failure):

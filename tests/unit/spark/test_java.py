@@ -35,6 +35,7 @@ def test_java_on_the_path_is_preferred_to_the_bundled_one(tmp_path) -> None:
     assert java.java_home({"PATH": fake_java(tmp_path)}) is None
 
 
+@pytest.mark.quick("reports no version-PATH", "is Java 11-PATH")
 @pytest.mark.parametrize("variable", ["PATH", "JAVA_HOME"])
 @pytest.mark.parametrize("problem", UNUSABLE)
 def test_unusable_java_gives_way_to_the_bundled_one_or_is_named(tmp_path, monkeypatch, variable, problem) -> None:

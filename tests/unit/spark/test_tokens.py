@@ -32,6 +32,7 @@ def test_parsed_token_headers_match_the_encoded_tokens(tokens: list[ArticleRef])
     assert found == [(token.seq, token.arrival, token.size, token.tries) for token in tokens]
 
 
+@pytest.mark.slow
 @given(TOKENS)
 def test_message_id_is_extracted_from_an_encoded_token(token: ArticleRef) -> None:
     assert message_id(token.encode()) == token.message_id

@@ -14,6 +14,7 @@ BLOCK = Block(5, [1000, 1000, 1002], [b"one", b"", b"three"])
 POSITIONS = st.sets(st.integers(1, 30))
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 2**63), st.binary(max_size=9)), min_size=1), st.integers(0, 6))
 def test_block_returns_its_entries_for_any_header_width(rows, width):
     block = Block(3, sorted(time for time, _ in rows), [data for _, data in rows])

@@ -44,6 +44,7 @@ async def assert_failover_loses_nothing(redis, spill):
     assert await write(spill) in redis.successor.written
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("listed", [3, 2], ids=["all Sentinels are listed", "the leader is not"])
 @on_virtual_time
 async def test_planned_failover_loses_no_confirmed_write(redis, listed):
@@ -51,6 +52,7 @@ async def test_planned_failover_loses_no_confirmed_write(redis, listed):
         await assert_failover_loses_nothing(redis, spill)
 
 
+@pytest.mark.quick("revoked-REPLICAS")
 @pytest.mark.parametrize("command", ["WAIT", "GET-MASTER-ADDR-BY-NAME", "REPLICAS"])
 @pytest.mark.parametrize("is_revoked", [False, True], ids=["never granted", "revoked"])
 @on_virtual_time
@@ -62,6 +64,7 @@ async def test_planned_failover_loses_no_write_of_a_restricted_user(redis, comma
         await assert_failover_loses_nothing(redis, spill)
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_planned_failover_loses_no_write_if_the_replicas_have_just_returned(redis):
     for replica in redis.replicas:
@@ -158,6 +161,7 @@ async def test_held_write_delays_no_read_and_does_not_flood_the_sentinels(redis)
         await writing
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_held_write_fails_if_the_failover_does_not_end(redis):
     async with held_write(redis) as (_, writing):
@@ -172,6 +176,7 @@ async def test_held_write_is_confirmed_once_the_replica_has_it(redis):
         assert await writing in redis.successor.written
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_held_write_is_not_confirmed_because_the_sentinels_fall_silent(redis):
     async with held_write(redis) as (_, writing):
@@ -181,6 +186,7 @@ async def test_held_write_is_not_confirmed_because_the_sentinels_fall_silent(red
             await writing
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_held_write_is_not_confirmed_because_the_master_refuses_to_report(redis):
     async with held_write(redis) as (_, writing):
@@ -189,6 +195,7 @@ async def test_held_write_is_not_confirmed_because_the_master_refuses_to_report(
             await writing
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_stalled_failover_is_an_outage_only_while_a_promotable_replica_lacks_writes(redis):
     async with held_write(redis) as (spill, writing):
@@ -200,6 +207,7 @@ async def test_stalled_failover_is_an_outage_only_while_a_promotable_replica_lac
         assert await write_for(spill, 2)
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_replica_that_is_being_promoted_holds_a_write_although_it_seems_down(redis):
     async with connect(redis.url([redis.leader]), is_service=False) as spill:
@@ -241,6 +249,7 @@ def exclude_spare(redis, reason):
 EXCLUSIONS = ["it has stopped", "its priority is 0", "it is down"]
 
 
+@pytest.mark.quick("without REPLICAS")
 @pytest.mark.parametrize("denied", [set(), {"WAIT"}, {"REPLICAS"}], ids=["", "without WAIT", "without REPLICAS"])
 @on_virtual_time
 async def test_stalled_failover_holds_no_write_that_all_replicas_have(redis, denied):
@@ -254,6 +263,7 @@ async def test_stalled_failover_holds_no_write_that_all_replicas_have(redis, den
             assert await write(started_meanwhile) in redis.successor.written
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", EXCLUSIONS)
 @on_virtual_time
 async def test_replica_that_cannot_be_promoted_neither_holds_a_write_nor_causes_a_warning(redis, reason):
@@ -265,6 +275,7 @@ async def test_replica_that_cannot_be_promoted_neither_holds_a_write_nor_causes_
         assert max(await durations(spill, 15, every=1)) < NO_DELAY
 
 
+@pytest.mark.quick("its priority is 0")
 @pytest.mark.parametrize("reason", EXCLUSIONS)
 @on_virtual_time
 async def test_stalled_failover_does_not_hold_an_acknowledged_write_until_the_next_report_of_a_replica(redis, reason):
@@ -291,6 +302,7 @@ async def test_write_is_held_if_the_only_replica_that_has_it_leaves(redis):
             await write(spill)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", EXCLUSIONS[1:])
 @on_virtual_time
 async def test_replica_that_cannot_be_promoted_does_not_stand_in_for_one_that_can(redis, reason):
@@ -311,6 +323,7 @@ def rename_replicas(redis):
         sentinel.replicas = {f"{each.host}.example.com": each for each in redis.replicas}
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_replica_with_priority_zero_does_not_stand_in_for_another_if_their_names_differ(redis):
     rename_replicas(redis)
@@ -346,6 +359,7 @@ async def test_replica_that_no_sentinel_has_discovered_does_not_stand_in_for_the
             await asyncio.wait_for(write(spill), 2)
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_write_that_only_an_undiscovered_replica_has_is_held_by_a_client_that_never_saw_another(redis):
     list_only_the_successor(redis)
@@ -386,6 +400,7 @@ async def test_replica_with_priority_zero_causes_no_warning_when_it_is_cut_off(r
         assert not await risk(spill)
 
 
+@pytest.mark.quick("1-cut off")
 @pytest.mark.parametrize("link", ["wait_bgsave", ""], ids=["being synchronized", "cut off"])
 @pytest.mark.parametrize("affected", [1, 2])
 @on_virtual_time
@@ -404,6 +419,7 @@ async def test_warning_precedes_the_first_confirmation_that_a_promotable_replica
         assert not await risk(spill)
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_user_who_may_not_list_the_replicas_is_told_what_cannot_be_checked(redis):
     for sentinel in redis.sentinels:
@@ -479,6 +495,7 @@ async def test_client_that_acknowledges_like_a_replica_does_not_stand_in_for_one
         assert await reasons_after_a_write(spill) == UNSAFE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lingers", [False, True], ids=["closed connection", "lingering connection"])
 @on_virtual_time
 async def test_replica_is_missed_until_it_returns_at_a_new_address(restricted, lingers):
@@ -538,6 +555,7 @@ async def test_unseen_replica_is_unsafe_if_one_sentinel_lists_it_as_promotable(r
         assert await reasons_after_a_write(spill) == UNSAFE
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_surplus_entry_holds_a_write_during_a_failover(restricted):
     restricted.successor.link = ""
@@ -557,6 +575,7 @@ async def test_replica_that_a_sentinel_knows_under_two_names_causes_no_warning(r
         assert not await risk(spill)
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_held_write_fails_when_the_client_closes(redis):
     async with held_write(redis) as (_, writing):
@@ -598,6 +617,7 @@ async def test_writes_to_a_healthy_deployment_share_a_wait_and_ask_no_sentinel(r
         assert (redis.master.calls["WAIT"], redis.leader.calls["MASTERS"]) == (waits + 1, questions)
 
 
+@pytest.mark.quick("all Sentinels are listed")
 @pytest.mark.parametrize(("listed", "seconds"), [(3, 1), (2, 4)], ids=["all Sentinels are listed", "one is not"])
 @on_virtual_time
 async def test_dead_replica_delays_only_one_write(redis, listed, seconds):
@@ -609,6 +629,7 @@ async def test_dead_replica_delays_only_one_write(redis, listed, seconds):
         assert redis.sentinels[0].calls["MASTERS"] < 100
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_frozen_replica_is_skipped_with_a_warning_until_it_recovers(redis):
     async with connect(redis.url(redis.sentinels[:1])) as spill:
@@ -622,6 +643,7 @@ async def test_frozen_replica_is_skipped_with_a_warning_until_it_recovers(redis)
         await assert_failover_loses_nothing(redis, spill)
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_slow_replica_is_skipped_after_a_while_and_then_tried_only_seldom(redis):
     async with connect(redis.url(), is_service=False) as spill:
@@ -632,6 +654,7 @@ async def test_slow_replica_is_skipped_after_a_while_and_then_tried_only_seldom(
         assert 0 < sum(each > NO_DELAY for each in later) <= 3
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_slow_replica_with_priority_zero_causes_no_warning_when_it_is_tried_again(redis):
     redis.master.unacknowledged = 37
@@ -918,6 +941,7 @@ async def test_refusal_is_reported_while_redis_is_full_or_keeps_refusing_larger_
         assert spill.write_problem == ""
 
 
+@pytest.mark.slow
 @on_virtual_time
 async def test_write_is_held_if_the_only_replica_that_has_it_reconnects(redis):
     spare = redis.replicas[1]

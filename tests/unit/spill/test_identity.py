@@ -52,6 +52,7 @@ async def assert_refuses(spill, reason):
     assert reason in spill.problem
 
 
+@pytest.mark.quick("a,b-True")
 @pytest.mark.parametrize(("hosts", "others_are_down"), [("a", False), ("a,b", True), ("a,b,c", False), ("a,b,c", True)])
 @on_virtual_time
 async def test_service_waits_while_another_cluster_has_the_address_of_its_master(network, hosts, others_are_down):
@@ -67,6 +68,7 @@ async def test_service_waits_while_another_cluster_has_the_address_of_its_master
     assert not foreign.written
 
 
+@pytest.mark.quick("a,b-c-without IDs")
 @pytest.mark.parametrize("name", ["new", ""], ids=["with IDs", "without IDs"])
 @pytest.mark.parametrize(("hosts", "leftover"), [("a", ""), ("a,b", "c"), ("a,b,c", "")])
 @on_virtual_time
@@ -140,6 +142,7 @@ async def test_service_accepts_a_restart_that_one_sentinel_has_seen_and_a_hidden
         await assert_recovers(spill, master)
 
 
+@pytest.mark.quick("1", "2")
 @pytest.mark.parametrize("down", [0, 1, 2])
 @on_virtual_time
 async def test_service_ignores_a_sentinel_of_another_deployment(sentinels, down):
@@ -188,6 +191,7 @@ def write_as_job(client, value):
     client.run_script(scripts.REGISTER.call(["key"], [value]))
 
 
+@pytest.mark.slow
 def test_job_waits_for_the_sentinels_and_then_refuses_an_unknown_master(sentinels, job):
     sentinels.take_over("old", sentinels.hosts["foreign"])
     began = time.monotonic()

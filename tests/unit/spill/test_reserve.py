@@ -23,6 +23,7 @@ def fill(*services, limit=LIMIT, used=0):
             return free
 
 
+@pytest.mark.quick("20-64-8")
 @pytest.mark.parametrize(("limit", "reserve"), [(64, 8), (512, 32), (1024, 32)])
 @pytest.mark.parametrize("backlogs", [1, 20])
 def test_stuck_backlogs_of_one_service_take_everything_but_the_reserve(limit, reserve, backlogs):

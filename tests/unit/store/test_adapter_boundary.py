@@ -10,6 +10,7 @@ import forebay.store
 INTERNALS = {"live", "core", "backing"}
 
 
+@pytest.mark.quick("amqp")
 @pytest.mark.parametrize("package", ["amqp", "mqtt", "management"])
 def test_protocol_does_not_reach_into_a_running_queue(package):
     files = list((Path(forebay.store.__file__).parent / package).rglob("*.py"))

@@ -57,16 +57,7 @@ async def publish_with_amqp(core, body, transient):
     peer.transport.close()
 
 
-@pytest.mark.quick(
-    "classic-persistent",
-    "classic-transient",
-    "resource-persistent",
-    "quorum-transient",
-    "always-persistent-transient",
-    "claimed-transient",
-    "classic+quorum+resource+always-persistent+claimed-persistent",
-    "classic+quorum+resource+always-persistent+claimed-transient",
-)
+@pytest.mark.slow
 @pytest.mark.parametrize("transient", [False, True], ids=["persistent", "transient"])
 @pytest.mark.parametrize("kinds", TARGETS, ids="+".join)
 async def test_power_loss_right_after_a_confirm_keeps_exactly_the_durable_messages(core, kinds, transient):
@@ -98,6 +89,7 @@ async def pass_interval(core):
     await core.until(lambda: any(deadline == core.clock.now + INTERVAL for deadline, *_ in core.clock.sleepers))
 
 
+@pytest.mark.quick("always-variable-0", "interval-variable-1", "interval-plug-in-1")
 @pytest.mark.parametrize("max_priority", [0, 1])
 @pytest.mark.parametrize("implementations", [[BUILT_IN], ["plug-in"], [BUILT_IN, "plug-in"]], ids="+".join)
 @pytest.mark.parametrize("mode", ["always", "interval", "none"])

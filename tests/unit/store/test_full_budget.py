@@ -56,6 +56,7 @@ async def assert_other_user_is_served(store):
     assert await store.publish(pb.Message(address="0"), user="other") == [CONFIRMED]
 
 
+@pytest.mark.slow
 async def test_queues_are_refused_when_sessions_have_used_up_the_budget(store):
     async def declare_many():
         for number in range(20):
@@ -69,6 +70,7 @@ async def test_queues_are_refused_when_sessions_have_used_up_the_budget(store):
         await assert_other_user_is_served(store)
 
 
+@pytest.mark.slow
 async def test_store_above_its_budget_starts_whole_and_serves_clients(store, monkeypatch):
     async with store.running():
         for name in "012":
@@ -105,6 +107,7 @@ async def test_channels_and_consumers_are_charged_until_they_end(store):
         assert quota.total_cost == 0
 
 
+@pytest.mark.quick("channel")
 @pytest.mark.parametrize("kind", ["channel", "consumer"])
 async def test_full_budget_refuses_further_channels_and_consumers(store, kind):
     async def add_many(peer):
@@ -142,6 +145,7 @@ async def test_server_leaves_the_last_streams_to_the_budget(store, monkeypatch):
         assert service.stream_limit() == (quota.total_cost + allowance) // STREAM_BYTES
 
 
+@pytest.mark.slow
 async def test_store_queues_count_against_the_budget(store):
     store.add("StoreQueue", "jobs", maxPriority=2)
     async with store.running():

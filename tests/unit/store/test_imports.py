@@ -38,7 +38,7 @@ async def test_every_differing_entry_is_reported_by_a_dry_run_and_by_apply(store
         assert await routes(store) == ["direct"]
 
 
-@pytest.mark.quick("correct first")
+@pytest.mark.slow
 @pytest.mark.parametrize("order", ["correct first", "delete first", "earlier release"])
 async def test_deleted_object_returns_with_its_bindings_for_a_corrected_entry(store, order):
     async with store.running():

@@ -108,6 +108,7 @@ async def by_transaction(store):
     assert isinstance(await client.call(spec.Tx.Commit(), 2), spec.Tx.CommitOk)
 
 
+@pytest.mark.quick("by_send")
 @pytest.mark.parametrize("publish", [by_stream, by_send, by_amqp, by_mqtt, by_transaction])
 async def test_messages_are_routed_in_turns_and_keep_their_order(store, publish):
     with calls_per_iteration(_TopicMatcher, "match") as counts:
@@ -147,6 +148,7 @@ async def test_mqtt_connection_stops_reading_while_too_much_waits_at_a_full_virt
     assert (client.transport.reading, await store.bodies("old")) == (False, [])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("publish", [by_stream, by_send, by_transaction])
 async def test_batch_follows_the_bindings_at_the_moment_when_it_is_stored(store, publish):
     exchanges = store.session().broker.exchanges
@@ -230,6 +232,7 @@ async def test_change_just_before_the_last_attempt_applies_to_all_messages(chang
     assert routes == list(map(router.route, MESSAGES)) != [("q",)] * COUNT
 
 
+@pytest.mark.quick("100")
 @pytest.mark.parametrize("page_size", [0, 100])
 async def test_queues_are_listed_in_turns_even_if_one_is_deleted_meanwhile(store, page_size):
     names = [f"q{number}" for number in range(10)]
@@ -247,6 +250,7 @@ async def test_queues_are_listed_in_turns_even_if_one_is_deleted_meanwhile(store
     assert max(counts) <= 3
 
 
+@pytest.mark.quick("page=1&page_size=1&sort=name&sort_reverse=true")
 @pytest.mark.parametrize(
     "query", ["page=2&page_size=1", "page=1&page_size=1&sort=name&sort_reverse=true", "page=1&name=LD"]
 )

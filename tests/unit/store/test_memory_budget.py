@@ -102,6 +102,7 @@ def test_messages_with_qos_0_may_use_the_overdraft(budget, mqtt):
     assert mqtt.unsent_limit() == SIZE * 0.85 / 2
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 2), st.sampled_from("ab"), st.sampled_from("xy")), max_size=6))
 def test_kinds_together_exceed_the_budget_only_by_the_allowances(demands):
     budget = budget_of(SIZE // 10, "ab")

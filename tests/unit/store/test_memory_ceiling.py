@@ -16,6 +16,8 @@ from forebay.store.mqtt.quotas import MqttQuotas
 from support.common.fake_clock import FakeClock
 from support.store.budget import budget_of
 
+pytestmark = pytest.mark.slow
+
 SIZE = 600 << 20
 STEP = SIZE // 200
 
@@ -46,7 +48,6 @@ def fill_in_random_order(rng, hosts):
     return sum(kind.total_cost for kind in budget.kinds)
 
 
-@pytest.mark.quick("a")
 @pytest.mark.parametrize("hosts", ["a", "ab", "abcd"])
 def test_admitted_state_stays_below_the_memory_alarm(hosts):
     rng = random.Random(hosts)

@@ -120,6 +120,7 @@ async def mqtt(core):
     return round_trip
 
 
+@pytest.mark.quick("mqtt-275-delivery limit")
 @pytest.mark.parametrize(("settings", "extra_calls"), OPTIONS.values(), ids=OPTIONS)
 @pytest.mark.parametrize(("protocol", "max_calls"), [(amqp, 305), (grpc, 340), (mqtt, 275)])
 async def test_lone_message_takes_few_calls_and_one_sync(protocol, max_calls, settings, extra_calls):
@@ -145,6 +146,7 @@ async def test_lone_message_takes_few_calls_and_one_sync(protocol, max_calls, se
     assert 0 < min(call_counts) <= max_calls + extra_calls, calls
 
 
+@pytest.mark.slow
 async def test_grpc_messages_for_many_queues_share_a_batch():
     names = [f"queue-{number}" for number in range(30)]
     core = BrokerHarness()

@@ -94,6 +94,7 @@ async def test_messages_without_an_id_are_never_duplicates(store):
     assert store.status("orders").remembered_ids == 1
 
 
+@pytest.mark.slow
 async def test_window_begins_with_the_stored_message_and_then_frees_everything(store):
     await send(store, with_ids("a"))
     await store.pass_time(59)
@@ -162,6 +163,7 @@ async def test_repetition_is_not_confirmed_before_the_first_message_is_stored(st
     assert await stored(store) == "ab"
 
 
+@pytest.mark.quick("settings0-True")
 @pytest.mark.parametrize("clean", [True, False])
 @pytest.mark.parametrize("settings", [{}, {"max_priority": 3}])
 async def test_id_outlasts_a_restart_exactly_if_its_message_does(store, clean, settings):
@@ -241,6 +243,7 @@ async def end_delays(store):
     await eventually(is_empty)
 
 
+@pytest.mark.slow
 async def test_resent_delayed_message_is_stored_once(delaying):
     await send(delaying, with_ids("aab", delay_ms=5000))
     await delaying.pass_time(3)
@@ -326,7 +329,7 @@ def test_marks_of_a_commit_do_not_grow_with_the_remembered_ids(monkeypatch):
     assert ids.problem(1)
 
 
-@pytest.mark.quick("100")
+@pytest.mark.slow
 @pytest.mark.parametrize("batch", [1, 100])
 def test_estimate_covers_the_memory(batch):
     ids = MessageIds()

@@ -54,6 +54,7 @@ async def core():
     await harness.close()
 
 
+@pytest.mark.quick("grpc", "amqp_confirm")
 @pytest.mark.parametrize("publish", [grpc, amqp_confirm, amqp_transaction, mqtt_qos_1, mqtt_qos_2])
 async def test_message_in_flight_is_confirmed_only_once_enough_replicas_are_in_sync_again(core, monkeypatch, publish):
     def admit_and_lose_the_mirror(*arguments):

@@ -128,7 +128,7 @@ def after_next_write(core, action):
 
 
 # Every kind of move
-@pytest.mark.quick("stored-commit", "embedded-rejection", "logged-commit", "stored-rejection")
+@pytest.mark.quick("stored-commit")
 @either_move
 @pytest.mark.parametrize("body", [EMBEDDED, LOGGED, STORED], ids=["embedded", "logged", "stored"])
 async def test_move_is_atomic(core, prepare, body):
@@ -140,6 +140,7 @@ async def test_move_is_atomic(core, prepare, body):
     assert await core.disk.outcomes(body, **UIDS) == {BEFORE, AFTER}
 
 
+@pytest.mark.slow
 async def test_expiry_is_atomic(core):
     await start(core, source={"ttl_ms": 500})
     core.disk.record()
@@ -147,6 +148,7 @@ async def test_expiry_is_atomic(core):
     assert await core.disk.outcomes(EMBEDDED, **UIDS) == {BEFORE, AFTER}
 
 
+@pytest.mark.slow
 async def test_overflow_is_atomic(core):
     await start(core, source={"max_length": 1})
     core.disk.record()
@@ -155,6 +157,7 @@ async def test_overflow_is_atomic(core):
     assert await core.disk.outcomes(EMBEDDED, **UIDS) == {BEFORE, AFTER}
 
 
+@pytest.mark.slow
 async def test_reaching_the_delivery_limit_is_atomic(core):
     await start(core, source={"delivery_limit": 1})
     consumer = await held(core)
@@ -164,6 +167,7 @@ async def test_reaching_the_delivery_limit_is_atomic(core):
     assert await core.disk.outcomes(EMBEDDED, **UIDS) == {BEFORE, AFTER}
 
 
+@pytest.mark.slow
 async def test_release_of_a_delayed_message_is_atomic(core):
     await start(core, b"other")
     peer = await AmqpPeer(core).open()
@@ -174,6 +178,7 @@ async def test_release_of_a_delayed_message_is_atomic(core):
     assert await core.disk.outcomes(EMBEDDED, **UIDS | {"source": DELAYED_QUEUE.uid}) == {BEFORE, AFTER}
 
 
+@pytest.mark.slow
 async def test_acknowledgements_of_a_transaction_in_two_queues_are_atomic(core):
     await start(core)
     await core.publish("first", EMBEDDED)
@@ -237,7 +242,7 @@ async def test_transient_message_that_is_paged_out_during_its_move_leaves_no_ent
 
 
 # Checkpoints
-@pytest.mark.quick("none-rejection", "always-commit")
+@pytest.mark.slow
 @either_move
 @pytest.mark.parametrize("mode", ["always", "none"])
 async def test_checkpoints_before_and_after_the_record_do_not_split_a_move(core, prepare, mode):
@@ -283,7 +288,7 @@ async def test_trim_between_the_record_and_its_confirm_does_not_bring_the_messag
 
 
 # Queues that stop
-@pytest.mark.quick("first-commit", "source-rejection")
+@pytest.mark.quick("first-commit")
 @either_move
 @pytest.mark.parametrize("name", ["source", "first"])
 async def test_move_is_completed_once_although_a_queue_crashes_before_its_commit(core, prepare, name):
@@ -307,6 +312,7 @@ async def test_move_is_completed_once_although_a_queue_crashes_before_its_commit
     assert core.hub.storage.persistent.stats.messages == (1 if prepare is rejection else 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["source", "first"])
 async def test_move_is_atomic_while_a_queue_is_detached(core, name):
     await start(core)
@@ -350,6 +356,7 @@ async def postpone_publish(core, address):
     await until(core, lambda: core.hub.disk_full)
 
 
+@pytest.mark.slow
 @either_move
 async def test_move_waits_as_a_whole_for_a_target_whose_publishes_do_not_fit(core, prepare):
     await start(core)
@@ -367,6 +374,7 @@ async def test_move_waits_as_a_whole_for_a_target_whose_publishes_do_not_fit(cor
     assert await core.disk.outcomes(EMBEDDED, **UIDS) == {BEFORE, AFTER}
 
 
+@pytest.mark.slow
 @either_move
 async def test_shutdown_writes_no_part_of_a_move_that_waits_for_space(core, prepare):
     await start(core)
@@ -444,6 +452,7 @@ async def test_transaction_that_only_acknowledges_is_retried_if_nothing_fits(cor
 
 
 # Queues that are not logged
+@pytest.mark.quick("source-commit")
 @either_move
 @pytest.mark.parametrize("role", ["source", "second"])
 async def test_message_leaves_only_after_it_has_arrived_if_a_plug_in_takes_part(core, prepare, role):

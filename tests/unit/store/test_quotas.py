@@ -35,6 +35,7 @@ def test_virtual_host_gets_all_but_the_reserves_of_the_others(hosts, expected):
     assert quota.capacity("a", quota.reserves()) == take(quota, "a") == expected
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from("abcx"), st.integers(0, BUDGET)), max_size=4))
 def test_reserve_remains_whatever_the_others_take(demands):
     quota = quota_of("abc")
@@ -60,6 +61,7 @@ def users(roles):
 BINDING = pb.Binding(exchange="amq.fanout", destination="orders")
 
 
+@pytest.mark.quick("-a-False")
 @pytest.mark.parametrize(
     ("binders", "suspended"), [("a", True), ("ab", True), ("-", False), ("-a", False), ("a-b", False)]
 )
@@ -71,6 +73,7 @@ async def test_binding_of_an_administrator_never_depends_on_users_that_repeat_it
     assert core.broker.topology.is_suspended(binding_of(BINDING)) == suspended
 
 
+@pytest.mark.quick("record0-False-True", "record2-False-False", "record5-True-True")
 @pytest.mark.parametrize(
     ("record", "is_imported", "suspended"),
     [

@@ -35,7 +35,7 @@ def count_reads(monkeypatch):
     return read
 
 
-@pytest.mark.quick("stored", "ttl and priorities")
+@pytest.mark.quick("ttl and priorities")
 @pytest.mark.parametrize("specs", BACKLOGS.values(), ids=BACKLOGS)
 async def test_start_after_a_clean_stop_does_not_read_the_backlog(specs, monkeypatch):
     def depths():

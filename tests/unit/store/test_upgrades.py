@@ -20,6 +20,7 @@ async def core():
     await harness.close()
 
 
+@pytest.mark.quick("x-ordering-key")
 @pytest.mark.parametrize("name", upgrades.FORMERLY_IGNORED)
 async def test_declared_queue_loses_only_the_invalid_argument_of_its_record(core, name):
     def record(arguments):

@@ -31,6 +31,7 @@ async def in_committer():
         await committer.submit(None)
 
 
+@pytest.mark.quick("in_worker-asyncio")
 @pytest.mark.parametrize("new_loop", [asyncio.new_event_loop, uvloop.new_event_loop], ids=["asyncio", "uvloop"])
 @pytest.mark.parametrize("in_thread", [in_executor, in_worker, in_committer])
 def test_time_stands_still_while_a_thread_works(new_loop, in_thread):

@@ -14,6 +14,7 @@ TEST_IMPORT = re.compile(
 )
 
 
+@pytest.mark.slow
 def test_no_module_imports_a_test_module():
     files = [file for directory in CHECKED_DIRECTORIES for file in (TESTS / directory).rglob("*.py")]
     importers = [str(file.relative_to(TESTS)) for file in files if TEST_IMPORT.search(file.read_text())]

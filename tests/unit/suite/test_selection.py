@@ -14,6 +14,7 @@ from support.suite.scheduling import LONGEST, balance, group_of
 from support.suite.selection import mentions
 
 
+@pytest.mark.slow
 def test_every_test_file_is_in_a_directory_that_ci_runs(pytestconfig):
     directories = {f"tests/{file.relative_to(TESTS).parts[0]}" for file in TESTS.rglob("test_*.py")}
     assert directories == {*pytestconfig.getini("testpaths"), "tests/package", "tests/e2e"}

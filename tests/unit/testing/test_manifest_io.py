@@ -61,6 +61,7 @@ def as_served(manifest, tmp_path):
     return read_files([tmp_path / "served.yaml"]).resources
 
 
+@pytest.mark.quick("kustomization", "Helm's values", "note 2020-01-01")
 @pytest.mark.parametrize("files", VALID.values(), ids=list(VALID))
 def test_valid_directory_gives_the_resources_of_validate(tmp_path, files):
     directory = write(tmp_path / "deploy", files)

@@ -25,7 +25,6 @@ async def node_pair(make_node):
     return press, oven
 
 
-@pytest.mark.quick
 async def test_attached_clients_answer_queries_from_peers(node_pair, attach):
     press, oven = node_pair
     one, other = await attach(press), await attach(press)
@@ -51,7 +50,6 @@ async def test_attached_clients_answer_queries_from_peers(node_pair, attach):
     assert await run_query(oven, "/other") == ([], [])
 
 
-@pytest.mark.quick
 async def test_query_is_unanswered_when_the_handler_fails_or_detaches(node_pair, attach):
     press, oven = node_pair
     attached = await attach(press)

@@ -151,6 +151,7 @@ async def assert_unconfirmed(writing, plant, has_failed):
     assert not writing.done()
 
 
+@pytest.mark.quick("first_spilled_batch-full", "later_spilled_batch-stalled")
 @pytest.mark.parametrize(
     ("scenario", "failure"),
     [
@@ -173,6 +174,7 @@ async def test_sample_is_confirmed_only_when_redis_has_it(plant, redis, scenario
     assert await redis.has(SAMPLE)
 
 
+@pytest.mark.quick("persistent_resource")
 @pytest.mark.parametrize("scenario", [Plant.peer_to_subscription, Plant.persistent_resource])
 async def test_sample_that_arrives_during_a_write_is_not_confirmed_by_that_write(plant, redis, scenario):
     write = await scenario(plant)
@@ -189,6 +191,7 @@ async def test_sample_that_arrives_during_a_write_is_not_confirmed_by_that_write
     assert await redis.has(SAMPLE)
 
 
+@pytest.mark.quick("archive-unreachable")
 @pytest.mark.parametrize(("name", "failure"), [("new", "full"), ("archive", "unreachable")])
 async def test_subscription_that_redis_cannot_store_is_not_confirmed(plant, redis, name, failure):
     await plant.client.create_subscription("archive", URI)

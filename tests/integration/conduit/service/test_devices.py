@@ -44,7 +44,6 @@ async def sessions_of(plant):
         return {peer.device: peer.since for peer in (await client.node()).peers}
 
 
-@pytest.mark.quick
 async def test_devices_are_added_and_revoked_without_disturbing_the_others(plant, join):
     oven, _ = await join("oven"), await join("kiln")
     before = await sessions_of(plant)
@@ -55,7 +54,6 @@ async def test_devices_are_added_and_revoked_without_disturbing_the_others(plant
     assert (await sessions_of(plant)).keys() == {"kiln", "press"}
 
 
-@pytest.mark.quick
 async def test_device_keeps_its_session_when_its_rule_gains_a_pattern(plant, join):
     oven = await join("oven")
     commands = oven.subscribe("/**")

@@ -88,6 +88,7 @@ async def answer_late(pod, call):
     return await calling
 
 
+@pytest.mark.slow
 async def test_consumer_waits_for_a_slow_pod_if_the_prompt_copy_is_in_use(pods, client, monkeypatch):
     monkeypatch.setattr(pods_module, "PROMPT_SECONDS", 0)
     pods[0].has_subscription = pods[0].is_consumed = pods[2].has_subscription = True
@@ -124,6 +125,7 @@ async def test_slow_pod_is_awaited_while_no_other_has_the_subscription(pods, cli
     assert await creating == "pod 2"
 
 
+@pytest.mark.slow
 async def test_copy_without_a_consumer_is_preferred_although_it_answers_later(pods, client, caplog):
     pods[0].has_subscription = pods[0].is_consumed = pods[2].has_subscription = True
     pods[2].answers.clear()

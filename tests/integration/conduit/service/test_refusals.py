@@ -8,6 +8,7 @@ from integration.conduit.service.waiting import wait_for_declaration
 from support.common.eventually import eventually
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("is_embedded", [False, True])
 async def test_refused_subscriber_is_logged_by_its_client(make_node, attach, outside, caplog, is_embedded):
     press = make_node(resources=[{"uri": "/a", "unicast": True}])

@@ -19,7 +19,6 @@ pytestmark = pytest.mark.slow
 URI = "/plant/press/force"
 
 
-@pytest.mark.quick
 async def test_service_and_edge_node_exchange_samples_in_both_directions(make_node, outside, attach):
     press = make_node()
     await press.start()

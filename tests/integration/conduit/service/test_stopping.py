@@ -35,6 +35,7 @@ async def begin_stop(node, monkeypatch):
     return stopping
 
 
+@pytest.mark.quick("responder")
 @pytest.mark.parametrize("stopped", ["responder", "caller"])
 async def test_running_query_is_answered_before_a_node_stops(press, make_node, attach, monkeypatch, stopped):
     monkeypatch.setattr("forebay.common.ending.hand_over.__defaults__", (PATIENCE,))
@@ -61,6 +62,7 @@ async def test_running_query_is_answered_before_a_node_stops(press, make_node, a
     await stopping
 
 
+@pytest.mark.slow
 async def test_subscriber_that_is_behind_gets_all_samples_before_its_connection_closes(press, attach, monkeypatch):
     run, flush, is_behind = SubscribeStream.run, press.service.flush_streams, asyncio.Event()
 
@@ -91,6 +93,7 @@ async def test_subscriber_that_is_behind_gets_all_samples_before_its_connection_
     assert samples == numbered(10)
 
 
+@pytest.mark.slow
 async def test_sample_that_arrives_after_the_streams_have_ended_is_not_taken(press, attach):
     attachment, node = await attach(press), press.service.node
     await attachment.subscribe(URI)

@@ -74,6 +74,7 @@ async def until_logged(caplog, device, **options):
     await eventually(lambda: describe_suspension(device.node.peer_id, **options) in caplog.text)
 
 
+@pytest.mark.quick("embedded-/fleet/new", "grpc-/fleet/new")
 @pytest.mark.parametrize("uri", [URI, "/fleet/new"])
 async def test_healthy_device_gets_each_command_once_and_the_other_loses_them(hub, start_device, uri):
     healthy, dead = await start_device(), await start_device()
@@ -101,6 +102,7 @@ async def test_spilled_samples_do_not_wait_for_a_skipped_device(hub, start_devic
     assert hub.server.service.node.counters.spilled
 
 
+@pytest.mark.slow
 async def test_default_is_to_wait_and_to_name_the_peer(hub, start_device, caplog):
     healthy, dead = await start_device(), await start_device()
     publisher = await result(hub.client.publisher(URI))
@@ -115,6 +117,7 @@ async def test_default_is_to_wait_and_to_name_the_peer(hub, start_device, caplog
     await eventually(lambda: healthy.received == [b"0", b"1", b"1"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hub", ["grpc"], indirect=True)
 async def test_local_subscriber_does_not_confirm_what_a_suspended_peer_lacks(hub, start_device, caplog):
     dead = await start_device()
@@ -131,6 +134,7 @@ async def test_local_subscriber_does_not_confirm_what_a_suspended_peer_lacks(hub
     assert await delivering == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("skip", [False, True])
 async def test_restarted_device_gets_the_batch_that_waits_for_its_predecessor(hub, start_device, caplog, skip):
     dead = await start_device()
@@ -165,6 +169,7 @@ async def test_call_after_a_cancelled_one_sends_nothing_until_a_subscriber_appea
     delivering.cancel()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hub", ["grpc"], indirect=True)
 async def test_stub_must_name_the_batch_for_which_it_skips(hub):
     publisher = await hub.client.publisher(URI)
@@ -174,6 +179,7 @@ async def test_stub_must_name_the_batch_for_which_it_skips(hub):
             await ConduitServiceStub(channel).DrainPublisher(request)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hub", ["grpc"], indirect=True)
 @pytest.mark.parametrize("uri", [URI, "/fleet/new"])
 async def test_shovel_skips_a_suspended_device(hub, start_device, uri):
@@ -187,6 +193,7 @@ async def test_shovel_skips_a_suspended_device(hub, start_device, uri):
     await eventually(lambda: healthy.received == [b"0", b"1"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hub", ["grpc"], indirect=True)
 async def test_shovel_repeats_its_batch_for_a_restarted_device_without_reporting_a_problem(hub, start_device, caplog):
     dead = await start_device()

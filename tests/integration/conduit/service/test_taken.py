@@ -128,7 +128,6 @@ async def test_largest_batch_and_the_next_sample_do_not_end_a_default_subscriber
     assert await reading == samples
 
 
-@pytest.mark.quick
 async def test_shovel_keeps_the_messages_that_no_subscriber_took(application):
     await application.subscribe(URI, slow=pb.SLOW_END, queued_samples=2)
     content = Message(body=b"order").SerializeToString()
@@ -162,8 +161,6 @@ async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(gateway,
     assert await collect(subscription, len(samples)) == samples
 
 
-@pytest.mark.quick
-@pytest.mark.quick
 async def test_client_counts_and_logs_the_samples_that_it_closes_unread(application, caplog):
     subscription, publisher = await application.subscribe(URI), await application.publisher(URI)
     for sample in numbered(5):
@@ -267,7 +264,6 @@ async def test_publish_stream_that_begins_during_a_shutdown_is_unavailable(gatew
     assert gateway.service.node.counters.accepted == 0, "its publisher repeats the sample"
 
 
-@pytest.mark.quick
 async def test_node_counts_the_queue_of_a_stub_that_detaches(gateway, application):
     async with insecure_channel(gateway.address) as channel, attached(channel) as client:
         await ConduitServiceStub(channel).DeclareSubscriber(pb.DeclareSubscriberRequest(client=client.client, uri=URI))

@@ -97,6 +97,7 @@ async def test_a_sender_that_half_closes_gets_its_answers(serving, last, reply):
         assert await transcript(listener.port, takethis([ARTICLE]) + last) == [200, 239, *reply]
 
 
+@pytest.mark.quick("127.0.0.1-allow3-502")
 @pytest.mark.parametrize(
     ("allow", "reply"),
     [
@@ -107,7 +108,6 @@ async def test_a_sender_that_half_closes_gets_its_answers(serving, last, reply):
     ],
 )
 @pytest.mark.parametrize("address", ["127.0.0.1", "::ffff:127.0.0.1"])
-@pytest.mark.quick
 async def test_only_allowed_addresses_are_served(serving, address, allow, reply):
     access = selection({"allow": allow}).nntp_access
     assert access.allows(address) == (reply == 200)

@@ -30,7 +30,6 @@ async def test_a_change_of_domains_closes_a_link_that_is_no_longer_admitted(make
     assert any(each.value for each in await west.scrape() if each.labels.get("reason") == "LINK_DENIED")
 
 
-@pytest.mark.quick
 async def test_a_change_of_names_ends_the_threads_that_are_no_longer_allowed(make_router):
     router = make_router()
     await router.start()

@@ -197,7 +197,7 @@ async def test_disk_failure_crashes_the_whole_store(queues):
     assert source.poll() == []
 
 
-@pytest.mark.quick
+@pytest.mark.quick("checkpoint")
 @pytest.mark.parametrize("work", ["trim", "checkpoint"])
 async def test_failed_sync_in_the_background_ends_the_store_and_loses_nothing(queues, work):
     queues.disk = PowerLossDisk()

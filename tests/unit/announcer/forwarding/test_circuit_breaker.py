@@ -60,6 +60,7 @@ def test_the_failed_job_is_the_probe_if_no_client_announces():
     assert (harness.state().condition, harness.pending) == (ENABLED, 0)
 
 
+@pytest.mark.slow
 def test_suspensions_double_up_to_the_setting_and_never_disable():
     harness, waits = DispatcherHarness(suspension=60), []
     for _ in range(2000):

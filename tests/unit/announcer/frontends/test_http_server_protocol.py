@@ -171,6 +171,9 @@ def test_incomplete_request_is_buffered_until_complete(protocol):
     assert len(parse(protocol.receive(ANNOUNCE[-1:] + ANNOUNCE, NOW))) == 2
 
 
+@pytest.mark.quick(
+    "HTTP/1.1-Connection: close\\r\\n-close-True", "HTTP/1.0-Connection: Keep-Alive\\r\\n-keep-alive-False"
+)
 @pytest.mark.parametrize(
     ("version", "head", "header", "closes"),
     [

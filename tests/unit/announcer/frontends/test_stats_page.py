@@ -220,6 +220,7 @@ def test_unknown_format_gets_400_naming_the_valid_formats():
     assert page == (b"format must be html or json\n", b"text/plain", HTTPStatus.BAD_REQUEST)
 
 
+@pytest.mark.quick("other=1")
 @pytest.mark.parametrize("query", [b"", b"format=html", b"other=1", b"%ff&&=", b"format"])
 def test_stats_page_defaults_to_html(query):
     page = StatsPage(StatusSource().read_status, FakeClock(), has_details=True)(query)

@@ -173,6 +173,7 @@ def test_truncated_or_unknown_udp_packet_gets_no_response(packet):
     assert udp().handle(packet, CLIENT_IP, NOW) is None
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from([bytes(8), b"\0\0\x04\x17\x27\x10\x19\x80"]) | st.binary(max_size=8),
     st.integers(0, 5) | st.integers(0, 2**32 - 1),

@@ -69,6 +69,7 @@ def test_decoding_a_corrupt_job_raises_value_error(change):
         decode(change(encode(Job(announce(), "one", 990.0), DIGEST, NOW)), NOW)
 
 
+@pytest.mark.slow
 @given(some.binary(max_size=200))
 def test_arbitrary_bytes_decode_to_a_job_or_raise_value_error(data):
     with suppress(ValueError):

@@ -108,6 +108,7 @@ def harness():
     return Harness()
 
 
+@pytest.mark.quick("killed-0-3")
 @pytest.mark.parametrize("flushes", range(4))
 @pytest.mark.parametrize("errors", [0, 1])
 @pytest.mark.parametrize("end", ["stopped", "killed"])

@@ -238,6 +238,7 @@ def test_snapshot_with_impossible_peer_counts_is_quarantined(harness, counts):
     assert (harness.directory / DAMAGED).exists()
 
 
+@pytest.mark.slow
 @given(some.binary(max_size=300))
 def test_arbitrary_block_contents_never_crash_the_snapshot_reader(content):
     disk = PowerLossDisk()
@@ -260,6 +261,7 @@ async def test_snapshot_is_written_when_the_interval_elapses(harness):
     assert harness.restart().peers == 1
 
 
+@pytest.mark.slow
 async def test_snapshot_stays_valid_when_swarms_change_during_the_write(harness):
     table = swarm_table()
     add_many_swarms(harness, table)

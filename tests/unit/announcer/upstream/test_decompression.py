@@ -28,6 +28,7 @@ def test_body_that_decompresses_to_exactly_the_limit_is_accepted():
     assert decompress(gzip.compress(b"d" * 100), "gzip", 100) == b"d" * 100
 
 
+@pytest.mark.slow
 def test_decompression_bomb_raises_too_long_error():
     with pytest.raises(TooLongError, match="exceeds 100 bytes"):
         decompress(gzip.compress(b"d" * 10_000_000), "gzip", 100)

@@ -109,6 +109,7 @@ def test_endless_one_byte_chunks_raise_too_long_error():
         read(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n" + b"0000000001\r\nx\r\n" * 700_000, 1 << 16)
 
 
+@pytest.mark.slow
 @given(st.lists(st.binary(max_size=200), max_size=20))
 @example([INTERIM, PLAIN, CHUNKED])
 def test_arbitrary_bytes_yield_a_reply_or_an_http_error(fragments):

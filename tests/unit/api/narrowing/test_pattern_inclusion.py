@@ -31,6 +31,7 @@ def test_wider_pattern_includes_the_narrower_one_and_not_the_reverse(wide, narro
     assert (includes(wide, narrow), includes(narrow, wide)) == (True, False)
 
 
+@pytest.mark.quick("\\\\Qa|b-\\\\Qa")
 @pytest.mark.parametrize(
     ("wide", "narrow"),
     [

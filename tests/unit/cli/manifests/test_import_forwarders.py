@@ -76,6 +76,7 @@ def test_invalid_tracker_url_is_reported_by_line_and_nothing_is_written(tmp_path
 TRACKER_LIST = "udp://a.example:6969/announce\n\nwss://b.example/announce\n\nhttp://[2001:db8::1]:80/announce\n"
 
 
+@pytest.mark.quick("\\n-utf-8")
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
 def test_plain_tracker_list_is_imported_with_a_note_for_skipped_entries(tmp_path, capsys, encoding, newline):

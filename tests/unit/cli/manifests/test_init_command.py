@@ -31,6 +31,7 @@ def kinds(directory):
     return {service.kind for service in service_resources(read_files([directory]))}
 
 
+@pytest.mark.quick("announcer")
 @pytest.mark.parametrize("name", KINDS)
 def test_init_writes_valid_manifests_for_each_single_service(demo, name):
     init([name, name.upper(), "demo"])

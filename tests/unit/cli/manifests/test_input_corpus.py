@@ -24,6 +24,7 @@ def files(*kinds):
     return [pytest.param(path, id=path.name) for path in paths]
 
 
+@pytest.mark.quick("globals.newsfeeds", "comments.yml")
 @pytest.mark.parametrize("path", files("innfeed", "newsfeeds", "forwarders"))
 def test_an_import_yields_valid_manifests(path, tmp_path):
     import_files([path], tmp_path, "imported", Output.JSON)

@@ -65,6 +65,7 @@ async def test_invalid_or_cancelled_call_affects_no_other(node, publisher):
     assert node.batches == [b"1", b"2", b"4"]
 
 
+@pytest.mark.slow
 async def test_call_that_is_cancelled_just_before_its_write_sends_nothing(node, publisher):
     cancelled, other = start(publisher.publish, [b"1", b"2"])
     await asyncio.sleep(0)

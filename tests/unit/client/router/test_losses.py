@@ -91,6 +91,7 @@ async def test_loss_that_the_program_has_allowed_or_heard_of_is_not_raised(domai
     assert [event.original_marker for event in inbox.events] == [marker]
 
 
+@pytest.mark.quick("1-True")
 @pytest.mark.parametrize("balanced", [False, True])
 @pytest.mark.parametrize("flags", [Flag.URGENT, Flag.OUT_OF_ORDER_OK], ids=str)
 @scenario()

@@ -13,6 +13,7 @@ MESSAGES = PublishOctets.DESCRIPTOR.fields_by_name["messages"].number
 numbers = st.integers(0, (1 << 64) - 1)
 
 
+@pytest.mark.slow
 @given(numbers)
 def test_varint_field_encoding_matches_protobuf(number):
     field = proto_wire.tag(NUMBER, proto_wire.VARINT) + proto_wire.varint(number)

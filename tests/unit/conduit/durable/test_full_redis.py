@@ -265,6 +265,7 @@ async def test_publishers_wait_for_a_planned_failover_although_the_subscription_
         assert (await archive.stored(), archive.withheld, archive.dropped) == ([0], False, 0)
 
 
+@pytest.mark.quick("samples-block-max_bytes", "samples-drop-oldest-max_samples")
 @pytest.mark.parametrize("limit", [{"max_samples": 20}, {"max_bytes": 20 * SIZE}], ids=min)
 @pytest.mark.parametrize("overflow", list(Overflow))
 @on_virtual_time

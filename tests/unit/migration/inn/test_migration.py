@@ -482,6 +482,7 @@ def test_a_host_and_a_login_are_not_inherited():
     assert sum("only in a peer's own block" in note for note in notes(found)) == 3
 
 
+@pytest.mark.quick("incoming.conf", "inn.conf", "nesting", "expansion")
 @pytest.mark.parametrize(
     ("conf", "feeds", "problem"),
     [

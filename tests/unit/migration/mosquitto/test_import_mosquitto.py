@@ -37,6 +37,7 @@ def run(tmp_path_factory, capsys):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_files_from_a_windows_editor_read_like_clean_ones(run, encoding):
     def save(text):

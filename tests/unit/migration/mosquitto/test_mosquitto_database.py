@@ -69,6 +69,7 @@ def test_unusable_file_gets_an_error_with_the_cause(data, problem):
         parse_database(data)
 
 
+@pytest.mark.slow
 def test_cut_anywhere_is_an_error_or_leaves_unused_messages():
     settings_end = 47
     for size in set(range(len(DATA) - 16)) - {settings_end}:

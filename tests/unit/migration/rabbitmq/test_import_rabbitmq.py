@@ -166,6 +166,7 @@ def test_invalid_topic_restriction_removes_access_to_its_virtual_host():
     assert "permissions of u in /" in notes
 
 
+@pytest.mark.slow
 def test_similar_and_unusual_names_become_distinct_resources(tmp_path):
     names = ["a-b", "a_b", "A.b", "a::b", "注文", "1e3", "x" * 255]
     file = tmp_path / "export"

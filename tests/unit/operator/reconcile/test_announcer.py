@@ -152,6 +152,7 @@ async def test_spill_data_of_a_deleted_announcer_is_purged(with_spill):
     assert users(with_spill) == []
 
 
+@pytest.mark.slow
 async def test_a_spill_serves_services_of_two_kinds(with_spill):
     with_spill.apply(outfeed())
     await with_spill.settle()
@@ -189,6 +190,7 @@ async def test_invalid_announcer_edit_is_reported_and_keeps_the_previous_config(
     assert revision(without_spill) == before
 
 
+@pytest.mark.slow
 async def test_announcer_and_outfeed_with_the_same_name_are_reconciled_separately(harness):
     harness.apply(spill(), outfeed("swarm"), announcer(), forwarder("east"))
     await harness.settle()

@@ -41,6 +41,7 @@ async def test_last_backup_keeps_its_location_when_the_spec_names_another(env):
     assert env.status["lastBackup"]["location"] == STORAGE["location"]
 
 
+@pytest.mark.slow
 async def test_missed_times_start_one_run_and_restarts_start_none(env):
     await env.schedule()
     await env.wait(100)
@@ -121,6 +122,7 @@ async def test_backup_starts_with_the_keys_of_its_cloud_or_with_an_identity(env,
     assert len(env.jobs) == 1
 
 
+@pytest.mark.quick("@clients-AccessDenied")
 @pytest.mark.parametrize(
     ("principal", "reason"),
     [

@@ -27,6 +27,7 @@ async def shop(request):
     return harness
 
 
+@pytest.mark.slow
 async def test_one_more_queue_lists_no_children_and_writes_one_child_status(shop):
     shop.apply(storequeue("more"))
     await shop.settle()
@@ -116,6 +117,7 @@ async def test_event_from_before_the_list_does_not_bring_back_a_deleted_user(sho
     assert not configured(shop)
 
 
+@pytest.mark.quick("cluster-wide")
 async def test_changes_during_a_list_are_not_undone_by_it(shop):
     snapshot = shop.kube.snapshot
 
@@ -131,6 +133,7 @@ async def test_changes_during_a_list_are_not_undone_by_it(shop):
     assert configured(shop) == {"web"}
 
 
+@pytest.mark.slow
 async def test_index_follows_a_restore_of_etcd(shop):
     restored = transmitted(shop.kube.get(STORE_USER, "app"))
     shop.apply(user(loopbackOnly=True))
@@ -142,6 +145,7 @@ async def test_index_follows_a_restore_of_etcd(shop):
     assert held["spec"] == restored["spec"]
 
 
+@pytest.mark.slow
 async def test_child_that_moves_leaves_its_previous_service(shop):
     shop.apply(resource("StoreUser", "app", storeRef={"name": "other"}))
     await shop.settle()
@@ -156,6 +160,7 @@ async def test_index_keeps_no_records_of_applies(shop):
     assert ("managedFields" in held["metadata"], held["metadata"]["annotations"]) == (False, {"team": "red"})
 
 
+@pytest.mark.slow
 async def test_reconcile_publishes_without_writing_a_child_status(shop):
     shop.apply(storequeue("more"))
     await shop.reconciler.reconcile(SHOP, Depth.RECONCILE)

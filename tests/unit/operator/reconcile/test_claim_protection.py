@@ -33,6 +33,7 @@ def claim_writes(world):
     return [write for write in world.kube.writes if VOLUME_CLAIM.kind in write]
 
 
+@pytest.mark.slow
 async def test_claim_of_each_kind_is_annotated_once_and_no_template_is():
     stateful_sets = "shop-store", "hub-outfeed", "swarm-announcer", "main-valkey"
     world = with_claims(*(f"data-{name}-0" for name in stateful_sets))
@@ -77,6 +78,7 @@ async def test_options_of_the_user_are_kept(own, merged):
     assert annotations_of(world, PRIMARY) == expected
 
 
+@pytest.mark.quick("ForbiddenError-403-of_mirror0")
 @pytest.mark.parametrize(
     ("error", "status", "of_mirror"),
     [(ForbiddenError, 403, PROTECTED), (InvalidError, 400, PROTECTED), (UnavailableError, 500, {})],

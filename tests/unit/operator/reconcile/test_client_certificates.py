@@ -44,6 +44,7 @@ async def test_kubectl_client_certificate_is_never_deleted(env):
     assert clients(env) == {"kubectl"}
 
 
+@pytest.mark.slow
 async def test_interrupted_certificate_issuance_leaves_no_orphaned_secrets(env):
     env.kube.fail("create", SECRET)
     env.apply(outfeed(clients=["late", "later"]))

@@ -41,6 +41,7 @@ async def test_copy_is_renewed_with_the_original_and_has_no_owner(env):
     assert not [each for each in env.kube.writes if "Secret" in each]
 
 
+@pytest.mark.quick("clients0-expected0")
 @pytest.mark.parametrize(("clients", "expected"), [([], set()), (["till"], {"till"})])
 async def test_exported_client_is_admitted_only_where_it_is_listed(env, clients, expected):
     await applied(env, store(clients=clients), router(**TILL))

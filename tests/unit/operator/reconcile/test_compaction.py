@@ -166,6 +166,7 @@ async def test_scheduled_time_is_skipped_while_a_run_is_active(env):
     assert len(env.runs()) == 2
 
 
+@pytest.mark.slow
 async def test_replacement_run_starts_after_the_canceled_runs_pods_are_deleted(env):
     env.compact(schedule="0 * * * *", concurrency="Replace", deadline="2d")
     await env.settle()
@@ -353,6 +354,7 @@ async def test_driver_image_pull_failure_degrades_the_compaction(env):
     assert env.conditions()["Degraded"] == ("True", "ImagePullFailed")
 
 
+@pytest.mark.slow
 async def test_run_exceeding_its_deadline_is_deleted_and_reported(env):
     env.compact(deadline="1h")
     await env.settle()
@@ -366,6 +368,7 @@ async def test_run_exceeding_its_deadline_is_deleted_and_reported(env):
     assert env.conditions()["Degraded"] == ("True", "DeadlineExceeded")
 
 
+@pytest.mark.slow
 async def test_failed_deletion_of_an_overdue_run_is_retried(env):
     env.compact(deadline="1h")
     await env.settle()
@@ -446,6 +449,7 @@ async def test_foreign_object_with_the_runs_name_is_reported_and_not_modified(en
     assert env.kube.get(SPARK_APPLICATION, "nightly-1-202611280000")["spec"] == {}
 
 
+@pytest.mark.slow
 async def test_users_own_policy_for_compact_spill_stays_and_blocks_no_run(env):
     own = {"apiVersion": NETWORK_POLICY.api_version, "kind": NETWORK_POLICY.kind, "spec": {"podSelector": {}}}
     env.kube.put({**own, "metadata": {"name": "nightly-compaction", "namespace": NAMESPACE}})

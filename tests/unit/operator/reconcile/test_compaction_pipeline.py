@@ -97,6 +97,7 @@ async def test_continuous_archive_fields_are_passed_as_valid_job_arguments(env):
     assert (options.retention.days, options.interval.seconds, options.status.port) == (2, 30, 7690)
 
 
+@pytest.mark.slow
 async def test_convert_archive_needs_only_the_output(env):
     run, options = await started(env, job="convert-archive", output="/lake/a", volumes=LOCAL["volumes"], **ON_STORE)
     assert str(options.output) == "/lake/a"
@@ -111,6 +112,7 @@ async def test_backfill_options_become_job_arguments(env):
     assert (options.schema[1].expression, options.column, str(options.since)) == ("watts / 1000", ["kw"], "2026-03-01")
 
 
+@pytest.mark.quick("backfill-fields1")
 @pytest.mark.parametrize(
     ("job", "fields"), [("archive", {"queues": ["orders"]}), ("backfill", {"allowNulls": True, "revert": True})]
 )
@@ -137,6 +139,7 @@ async def test_replay_filters_are_passed_as_escaped_job_arguments(env):
     )
 
 
+@pytest.mark.slow
 async def test_replay_has_a_new_run_id_only_for_another_selection_or_destination(env):
     async def run_id(**replay):
         _, options = await started(env, job="replay", replay={"input": "s3a://lake/a", **replay}, **ON_STORE, **S3)
@@ -158,6 +161,7 @@ async def test_outcomes_go_to_a_bucket_without_the_outfeeds_volume(env):
     assert (options.outfeed, str(options.to)) == (f"hub-outfeed.{NAMESPACE}.svc:7119", "s3a://lake/hub/outcomes")
 
 
+@pytest.mark.quick("threshold0-ready-100")
 @pytest.mark.parametrize(
     ("threshold", "field", "level"), [({"messages": 100}, "ready", 100), ({"size": "1MB"}, "ready_bytes", 10**6)]
 )
@@ -208,6 +212,7 @@ async def test_outcome_compaction_rejects_an_output_path_that_is_not_on_a_volume
     assert f"spec.output {output} is not on a volume" in ready(env)["message"]
 
 
+@pytest.mark.slow
 async def test_archive_run_waits_until_the_store_access_rules_allow_it(env):
     env.apply(store(access=[{"principal": "*", "methods": ["Publish", "ReadRange"]}]))
     env.compact(**ARCHIVE)
@@ -219,6 +224,7 @@ async def test_archive_run_waits_until_the_store_access_rules_allow_it(env):
     assert len(env.runs()) == 1
 
 
+@pytest.mark.slow
 async def test_only_its_own_pods_can_connect_to_a_run_with_credentials(env):
     run, _ = await started(env, **ARCHIVE)
     policy = env.kube.get(NETWORK_POLICY, "nightly-compaction")["spec"]

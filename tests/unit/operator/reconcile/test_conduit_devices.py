@@ -69,6 +69,7 @@ def with_bytes(name, **values):
     return with_texts(name) | {"data": {key: b64encode(value).decode() for key, value in values.items()}}
 
 
+@pytest.mark.quick("utf-16-paused", "cp1252-running")
 @pytest.mark.parametrize("how", ["running", "paused", "invalid"])
 @pytest.mark.parametrize("encoding", ["utf-16", "cp1252"])
 async def test_key_file_that_is_not_utf8_admits_nobody_until_it_is_converted(harness, how, encoding):
@@ -96,6 +97,7 @@ async def test_invalid_change_still_narrows_a_rule(harness):
     assert (key_file(harness), patterns(harness)) == (OVEN + KILN, ["/a/b"])
 
 
+@pytest.mark.quick("invalid")
 @pytest.mark.parametrize("how", ["running", "paused", "invalid"])
 async def test_deleted_secret_takes_the_keys_from_the_pod(harness, how):
     await hold(harness, how)

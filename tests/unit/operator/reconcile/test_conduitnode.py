@@ -62,6 +62,7 @@ async def test_conduitnode_becomes_ready_and_is_listed_by_its_spill(with_spill):
     assert with_spill.ready(SPILL, "main") == ("True", "Connected")
 
 
+@pytest.mark.slow
 async def test_conduitnode_reconcile_uses_only_declared_rbac_permissions(with_spill):
     with_spill.apply(secret("keys", key="x"), conduitnode(**ON_MAIN, **KEYED, replicas=3))
     await with_spill.settle()

@@ -301,6 +301,7 @@ async def test_archive_with_a_gap_is_ready_and_degraded_until_that_is_cleared(en
     assert env.conditions()["Degraded"] == ("False", "AsExpected")
 
 
+@pytest.mark.slow
 async def test_only_the_status_port_is_open_to_other_pods(env):
     await env.archive()
     own, status = env.kube.get(NETWORK_POLICY, "nightly-compaction")["spec"]["ingress"]
@@ -308,6 +309,7 @@ async def test_only_the_status_port_is_open_to_other_pods(env):
     assert status["ports"] == [{"port": 7690, "protocol": "TCP"}]
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("is_queue_deleted", [False, True])
 async def test_archive_certificate_is_renewed_without_restarting_the_run(env, is_queue_deleted):
     def expiry():
@@ -325,6 +327,7 @@ async def test_archive_certificate_is_renewed_without_restarting_the_run(env, is
     assert env.runs() == runs
 
 
+@pytest.mark.slow
 async def test_a_run_waits_for_every_store_and_its_access_rules(env):
     await env.archive(EAST)
     assert env.message("Ready").startswith("Store east does not exist")

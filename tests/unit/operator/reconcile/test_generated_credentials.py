@@ -29,6 +29,7 @@ def generated(harness, name):
     return value
 
 
+@pytest.mark.slow
 async def test_nodes_of_a_namespace_share_a_key_that_outlasts_them(harness):
     await applied(harness, conduitnode(), conduitnode("oven"))
     key = generated(harness, KEY).encode()

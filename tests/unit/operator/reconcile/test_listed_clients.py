@@ -31,10 +31,12 @@ def may_call(harness, method=PUBLISH):
     return {caller for caller, name in CALLERS.items() if method in allowed_methods(policy, "Store", name)}
 
 
+@pytest.mark.slow
 async def test_service_without_rules_admits_neither_another_service_nor_its_clients(env):
     assert (admitted(env), may_call(env), may_call(env, PURGE)) == ({"till"}, {"till"}, {"till"})
 
 
+@pytest.mark.slow
 async def test_rule_admits_no_client_until_it_is_listed(env):
     access = [SENDERS, {"principal": CALLERS["panel"]}]
     await applied(env, store(clients=["till"], access=access))
@@ -43,6 +45,7 @@ async def test_rule_admits_no_client_until_it_is_listed(env):
     assert may_call(env, PURGE) == {"panel"}
 
 
+@pytest.mark.slow
 async def test_neither_a_restart_nor_the_clients_of_another_service_change_the_configuration(env):
     document = env.service("shop", "store").document
     env.restart()
@@ -51,6 +54,7 @@ async def test_neither_a_restart_nor_the_clients_of_another_service_change_the_c
     assert env.service("shop", "store").document is document
 
 
+@pytest.mark.quick("access0-paused")
 @pytest.mark.parametrize("form", [dict, paused], ids=["active", "paused"])
 @pytest.mark.parametrize("access", [[], [SENDERS]])
 async def test_removed_client_is_refused_although_another_service_lists_it(env, form, access):
@@ -58,6 +62,7 @@ async def test_removed_client_is_refused_although_another_service_lists_it(env, 
     assert may_call(env) == set()
 
 
+@pytest.mark.quick("before3-after3")
 @pytest.mark.parametrize(
     ("before", "after"),
     [([SENDERS], [SENDERS]), ([SENDERS], []), ([], [SENDERS]), ([], [SENDERS | {"principal": "*"}])],

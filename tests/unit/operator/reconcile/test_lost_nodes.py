@@ -96,6 +96,7 @@ def test_finished_pod_that_a_finalizer_keeps_is_not_reported():
     assert lost_node_issue([finished], NOW + timedelta(days=1)) is None
 
 
+@pytest.mark.quick("executor-AsExpected")
 @pytest.mark.parametrize(("component", "reason"), [("driver", "NodeLost"), ("executor", "AsExpected")])
 async def test_compaction_names_the_lost_node_of_its_driver_only(component, reason):
     harness = CompactionHarness()

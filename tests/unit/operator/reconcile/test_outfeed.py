@@ -64,6 +64,7 @@ async def test_burst_of_edits_produces_one_config_revision(running):
     assert len(running.service().peers()) == 52
 
 
+@pytest.mark.slow
 async def test_burst_of_edits_costs_at_most_four_api_requests_each(running):
     running.kube.requests.clear()
     running.apply(*(peerfeed(f"peer-{number}") for number in range(50)))
@@ -238,6 +239,7 @@ async def test_peerfeeds_of_a_deleted_outfeed_report_parent_missing(running):
     assert running.pods.trusted == {}
 
 
+@pytest.mark.slow
 async def test_a_changed_target_reaches_the_outfeed_that_feeds_it(running):
     running.apply(outfeed("far", listeners={"nntp": {"port": 1119}}))
     running.apply(resource("Peerfeed", "far", outfeedRef={"name": "hub"}, target={"name": "far"}))
@@ -248,6 +250,7 @@ async def test_a_changed_target_reaches_the_outfeed_that_feeds_it(running):
     assert target["spec"]["listeners"]["nntp"]["port"] == 2119
 
 
+@pytest.mark.slow
 async def test_forbidden_write_is_reported_and_retried(running):
     running.kube.fail("patch", STATEFUL_SET, ForbiddenError, 403)
     running.apply(outfeed(listeners={"grpc": {"port": 7777}}))
@@ -311,6 +314,7 @@ async def test_a_moved_operator_is_admitted_although_it_cannot_reach_the_pod(run
     assert moved in running.kube.get(NETWORK_POLICY, "hub-outfeed")["spec"]["ingress"][0]["from"]
 
 
+@pytest.mark.slow
 async def test_a_new_grpc_port_is_admitted_although_the_pod_is_unreachable(running):
     nntp = {"allow": ["192.0.2.0/24"]}
     running.apply(outfeed(listeners={"nntp": nntp}))

@@ -126,6 +126,7 @@ async def test_recreated_outfeed_waits_for_old_objects_without_a_name_taken_even
     assert running.service().peers() == {"east", "west"}
 
 
+@pytest.mark.quick("debug-hub-outfeed-0-None")
 @pytest.mark.parametrize(
     ("name", "uid"), [("debug-hub-outfeed-0", None), ("hub-outfeed-x", None), ("hub-outfeed-0", "of a namesake")]
 )

@@ -18,6 +18,8 @@ from forebay_operator.team_names import configured_name
 from support.kube.fake_kube import key_of
 from support.kube.operator_harness import SHOP, OperatorHarness, resource, secret, store
 
+pytestmark = pytest.mark.slow
+
 CONFIG = "shop-store-config"
 KINDS = STORE_QUEUE.kind, STORE_USER.kind
 STEPS = 40

@@ -62,6 +62,7 @@ async def test_claim_is_reported_if_the_compaction_was_deleted_while_the_operato
     assert await store_health(archived) == ABANDONED
 
 
+@pytest.mark.quick("delay0-health0")
 @pytest.mark.parametrize(("delay", "health"), [(LINGER / 2, ABANDONED), (LINGER * 2, HEALTHY)])
 async def test_claim_that_shows_only_just_after_the_deletion_belongs_to_the_compaction(delay, health):
     harness = OperatorHarness()
@@ -80,6 +81,7 @@ async def test_claim_is_reported_when_its_queue_leaves_the_compaction(archived):
     assert await store_health(archived) == ABANDONED
 
 
+@pytest.mark.slow
 async def test_another_compaction_takes_over_an_abandoned_claim(archived):
     archived.delete(COMPACTION, "lake")
     assert await store_health(archived) == ABANDONED

@@ -50,6 +50,7 @@ def put_certificate(env, name, certificates):
     return certificates.chain
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [TILL, PLUGIN, USER])
 async def test_deleting_a_secret_revokes_its_certificate_and_its_earlier_ones_for_good(env, name):
     first = chain(env, name)
@@ -64,6 +65,7 @@ async def test_deleting_a_secret_revokes_its_certificate_and_its_earlier_ones_fo
     assert [accepts(env, pem) for pem in (first, renewed, chain(env, name))] == [False, False, True]
 
 
+@pytest.mark.quick("active")
 @pytest.mark.parametrize("form", [dict, paused], ids=["active", "paused"])
 async def test_deleting_a_secret_revokes_it_at_every_service_but_spares_the_other_secrets_of_the_name(env, form):
     await applied(env, *map(form, RESOURCES[:2]))
@@ -75,6 +77,7 @@ async def test_deleting_a_secret_revokes_it_at_every_service_but_spares_the_othe
     assert [accepts(env, pem, service) for pem in (old, other) for service in services] == [False, False, True, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", [dict, paused], ids=["active", "paused"])
 async def test_listing_a_removed_name_again_revives_no_copy(env, form):
     old = chain(env, TILL)
@@ -84,6 +87,7 @@ async def test_listing_a_removed_name_again_revives_no_copy(env, form):
     assert (accepts(env, old), accepts(env, chain(env, TILL))) == (False, True)
 
 
+@pytest.mark.slow
 async def test_deleting_a_service_revokes_its_clients_at_the_others(env):
     old = chain(env, ELSEWHERE)
     env.delete(ANNOUNCER, "swarm")
@@ -91,6 +95,7 @@ async def test_deleting_a_service_revokes_its_clients_at_the_others(env):
     assert not accepts(env, old)
 
 
+@pytest.mark.slow
 async def test_restore_into_another_cluster_locks_out_nobody(env):
     restored = OperatorHarness()
     restored.apply(*(secret(f"filler-{number}") for number in range(9)))  # The fake derives UIDs from a counter.
@@ -135,6 +140,7 @@ def test_series_keep_the_format_of_the_last_release():
     assert written == {ANNOTATION: '{"till": [["a1"], ["b2"]]}'}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("forged", ["ca", "name"])
 async def test_user_gets_no_certificate_for_a_name_that_it_writes_into_its_secret(env, forged):
     authority = await env.world.authorities.of("news", Depth.RECONCILE)
@@ -154,6 +160,7 @@ async def test_restarted_operator_keeps_the_certificate_of_a_user_whose_secret_i
     assert accepts(env, chain(env, USER))
 
 
+@pytest.mark.slow
 async def test_certificate_of_another_services_client_is_revoked_where_a_user_names_it(env):
     user = resource("StoreUser", "till", storeRef={"name": "shop"}, certificateName="till.news.client.forebay")
     await applied(env, store(clients=[]), user)

@@ -73,6 +73,7 @@ async def mirrored(env):
     return env
 
 
+@pytest.mark.slow
 async def test_a_rollout_advances_as_mirrors_catch_up(mirrored):
     mirrored.apply(store(mirrors=2, memory=LARGER))
     await mirrored.settle()
@@ -101,6 +102,7 @@ async def test_a_reverted_change_deletes_no_pod_that_is_current_again(mirrored):
     assert mirrored.deleted() == []
 
 
+@pytest.mark.slow
 async def test_adding_the_first_mirror_replaces_the_unmirrored_pod(env):
     env.apply(store())
     await env.settle()
@@ -135,6 +137,7 @@ async def test_mirrors_are_removed_once_the_pods_that_stay_are_in_sync(mirrored)
     assert mirrored.sizes() == (2, 1)
 
 
+@pytest.mark.quick("Secret")
 @pytest.mark.parametrize(
     "lost",
     [[STATEFUL_SET], [SECRET], [STATEFUL_SET, SECRET], [STATEFUL_SET, POD]],
@@ -155,6 +158,7 @@ async def test_waiting_scale_down_survives_the_loss_of_the_objects_that_record_t
     assert mirrored.sizes() == (2, 1)
 
 
+@pytest.mark.slow
 async def test_stop_and_resume_do_not_end_the_wait_of_a_scale_down(mirrored):
     await mirrored.in_sync(1, 2)
     mirrored.apply(store(mirrors=1))

@@ -43,6 +43,7 @@ def message(harness):
     return harness.kube.get(SHOVEL, "mover")["status"]["conditions"][0]["message"]
 
 
+@pytest.mark.slow
 async def test_shovel_gets_a_pod_with_its_own_client_certificate(deployed):
     assert deployed.ready(SHOVEL, "mover") == ("True", "Applied")
     chain = secret_bytes(deployed.kube.get(SECRET, "mover-shovel-identity"))["tls.crt"]
@@ -128,6 +129,7 @@ async def test_shovel_reports_a_source_replica_that_does_not_exist(deployed):
     assert "has no pod 1" in message(deployed)
 
 
+@pytest.mark.slow
 async def test_shovel_reports_access_denied_until_the_destination_grants_access(harness):
     harness.apply(conduitnode(), store(access=[{"principal": "app.news.client.forebay"}]), shovel())
     await harness.settle()
@@ -150,6 +152,7 @@ async def test_shovel_cannot_use_the_certificate_of_another_client(harness):
     assert ("Secret", "news", "mover-shovel-config") not in harness.kube.objects
 
 
+@pytest.mark.slow
 async def test_shovel_cannot_use_another_clients_certificate_after_its_secret_is_deleted(harness):
     remote = {"endpoint": "shop-store:7672", "secretRef": {"name": "shop-store-client-app"}}
     harness.apply(conduitnode(), store(clients=["app"]))

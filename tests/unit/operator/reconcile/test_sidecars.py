@@ -57,6 +57,7 @@ async def compactions():
     return env
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("sidecar", "phase"), [(RUNNING, "Running"), (exited(1, "broken"), "Failed")])
 async def test_backup_succeeds_with_its_own_container_and_its_job_is_stopped(backups, sidecar, phase):
     await report_pod(backups, *backups.jobs, exited(0, REPORT), sidecar, phase)

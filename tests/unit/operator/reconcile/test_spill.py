@@ -52,6 +52,7 @@ async def test_managed_spill_becomes_ready_and_lists_its_outfeed(managed):
     assert services(managed) == ["hub"]
 
 
+@pytest.mark.slow
 async def test_status_names_the_largest_backlogs_with_their_service(managed):
     sizes = {"peer small": 1000, "peer east": 1_234_567, "peer " + "x" * 300: 99_000_000}
     backlogs = tuple(SpillBacklog(name=name, memory_bytes=size) for name, size in sizes.items())
@@ -69,6 +70,7 @@ async def test_status_names_the_largest_backlogs_with_their_service(managed):
     }
 
 
+@pytest.mark.slow
 async def test_valkey_password_is_unchanged_by_an_operator_restart(managed):
     before = secret_bytes(managed.kube.get(SECRET, "main-valkey"))
     managed.restart()
@@ -76,6 +78,7 @@ async def test_valkey_password_is_unchanged_by_an_operator_restart(managed):
     assert secret_bytes(managed.kube.get(SECRET, "main-valkey")) == before
 
 
+@pytest.mark.slow
 async def test_regenerated_password_rolls_the_valkey_pod(managed):
     def annotations():
         return managed.kube.get(STATEFUL_SET, "main-valkey")["spec"]["template"]["metadata"]["annotations"]
@@ -86,6 +89,7 @@ async def test_regenerated_password_rolls_the_valkey_pod(managed):
     assert annotations() != before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", ["/w==", ""], ids=["no text", "empty"])
 async def test_empty_or_undecodable_valkey_password_is_replaced(managed, damage):
     managed.kube.get(SECRET, "main-valkey")["data"]["password"] = damage
@@ -101,6 +105,7 @@ async def test_valkey_password_appears_only_in_secrets(managed):
     assert password not in str(others)
 
 
+@pytest.mark.slow
 async def test_interrupted_valkey_creation_is_completed_after_an_operator_restart(env):
     env.apply(spill(managed={}), outfeed())
     while not env.kube.objects.get(("Secret", "news", "main-valkey")):
@@ -113,6 +118,7 @@ async def test_interrupted_valkey_creation_is_completed_after_an_operator_restar
     assert env.ready(SPILL, "main")[0] == "True"
 
 
+@pytest.mark.slow
 async def test_nothing_is_purged_while_a_pod_of_the_service_still_runs(managed):
     pod = managed.kube.objects[POD.kind, "news", "hub-outfeed-0"]
     managed.delete_and_purge(OUTFEED, "hub")
@@ -126,6 +132,7 @@ async def test_nothing_is_purged_while_a_pod_of_the_service_still_runs(managed):
     assert len(jobs(managed)) == 1
 
 
+@pytest.mark.slow
 async def test_the_keys_of_a_deleted_service_are_retained_for_a_week(managed):
     managed.delete(OUTFEED, "hub")
     await managed.settle()
@@ -138,6 +145,7 @@ async def test_the_keys_of_a_deleted_service_are_retained_for_a_week(managed):
     assert len(jobs(managed)) == 1
 
 
+@pytest.mark.slow
 async def test_purge_request_applies_only_to_the_deleted_services_that_it_lists(managed):
     managed.apply(outfeed("unlisted"), outfeed("alive"))
     await managed.settle()
@@ -150,6 +158,7 @@ async def test_purge_request_applies_only_to_the_deleted_services_that_it_lists(
     assert jobs(managed) == [SpillNames("Spill", "news", "main").purge(uids["hub"])]
 
 
+@pytest.mark.slow
 async def test_deleted_service_leaves_the_spill_status_when_its_purge_job_completes(purging):
     (job,) = jobs(purging)
     assert services(purging) == ["hub"]
@@ -167,6 +176,7 @@ async def test_foreign_job_with_the_name_of_a_purge_job_does_not_count_as_the_pu
     assert services(purging) == ["hub"]
 
 
+@pytest.mark.slow
 async def test_failed_purge_job_is_recreated_after_cleanup(purging):
     (job,) = jobs(purging)
     purging.kube.get(JOB, job)["status"] = {"conditions": [{"type": "Failed", "status": "True"}]}
@@ -177,6 +187,7 @@ async def test_failed_purge_job_is_recreated_after_cleanup(purging):
     assert jobs(purging) == [job]
 
 
+@pytest.mark.slow
 async def test_recreated_service_gets_a_separate_entry_in_the_spill_status(purging):
     purging.apply(outfeed())
     await purging.settle()
@@ -192,6 +203,7 @@ async def test_deleting_a_spill_leaves_its_outfeed_reporting_spill_missing(manag
     assert managed.ready(OUTFEED, "hub") == ("False", "SpillMissing")
 
 
+@pytest.mark.slow
 async def test_paused_spill_is_not_reconciled(managed):
     managed.annotate(SPILL, "main", **{"forebay.dev/paused": "true"})
     await managed.settle()
@@ -213,6 +225,7 @@ async def test_spill_reports_a_missing_secret_until_it_is_created(env):
     assert env.ready(OUTFEED, "hub")[0] == "True"
 
 
+@pytest.mark.slow
 async def test_known_announcer_is_not_purged_when_listing_is_forbidden(managed):
     managed.apply(announcer(spillRef={"name": "main"}))
     await managed.settle()
@@ -286,6 +299,7 @@ async def test_spill_can_be_recreated_as_an_external_one_while_its_service_is_st
     assert managed.kube.get(SPILL, "main")["status"]["services"] == services
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("example", ["quickstart", "sharding"])
 async def test_example_applies_over_its_released_version_without_resizing_the_volume(env, example):
     current = yaml.safe_load((CHECKOUT / "examples" / example / "spill.yaml").read_text())["spec"]["managed"]

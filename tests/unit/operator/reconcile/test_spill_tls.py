@@ -39,6 +39,7 @@ async def switching(harness):
     return harness
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [(PLAIN, TLS), pytest.param(TLS, PLAIN, marks=pytest.mark.slow)])
 async def test_old_port_stays_open_until_the_last_pod_has_left_it(harness, old, new):
     await applied(harness, spill(managed={"tls": old == TLS}), outfeed())
@@ -53,6 +54,7 @@ async def test_old_port_stays_open_until_the_last_pod_has_left_it(harness, old, 
     assert ports(harness) == (new, {new})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("old", "new"), [(PLAIN, TLS), (TLS, PLAIN)])
 async def test_lost_secret_skips_no_step_of_a_switch(harness, old, new):
     await applied(harness, spill(managed={"tls": old == TLS}), outfeed())

@@ -47,6 +47,7 @@ def test_kubernetes_quantities_are_parsed_to_integers(text, value):
     assert int(parse_quantity(text)) == value
 
 
+@pytest.mark.slow
 async def test_volume_expansion_patches_the_claim_and_recreates_the_statefulset(env):
     await resize(env, "40GiB")
     assert claimed(env) == "40Gi"
@@ -60,6 +61,7 @@ async def test_volume_expansion_patches_the_claim_and_recreates_the_statefulset(
     assert env.ready(OUTFEED, "hub")[0] == "True"
 
 
+@pytest.mark.slow
 async def test_expansion_resumes_after_a_restart_with_the_claim_already_patched(env):
     body = env.kube.get(VOLUME_CLAIM, "data-hub-outfeed-0")
     env.kube.put(merged(body, {"spec": {"resources": {"requests": {"storage": "40Gi"}}}}))
@@ -77,6 +79,7 @@ async def test_expansion_resumes_after_a_restart_with_the_statefulset_already_de
     assert env.ready(OUTFEED, "hub")[0] == "True"
 
 
+@pytest.mark.slow
 async def test_expansion_waits_until_the_old_statefulset_is_deleted(env):
     env.kube.slow.add(STATEFUL_SET.kind)
     env.kube.writes.clear()
@@ -91,6 +94,7 @@ async def test_expansion_waits_until_the_old_statefulset_is_deleted(env):
     assert template_size(env.kube.get(STATEFUL_SET, "hub-outfeed")) == 40 * 2**30
 
 
+@pytest.mark.slow
 async def test_outfeed_recreated_with_a_larger_size_expands_the_existing_claim(env):
     env.delete(OUTFEED, "hub")
     await resize(env, "40GiB")
@@ -115,6 +119,7 @@ async def test_foreign_statefulset_without_volumes_is_reported_as_name_taken():
     assert harness.ready(OUTFEED, "hub") == ("False", "NameTaken")
 
 
+@pytest.mark.slow
 async def test_reduced_storage_size_is_reported_and_can_be_undone(env):
     await resize(env, "10GiB")
     assert env.condition(OUTFEED, "hub", "Degraded") == ("True", "StorageShrunk")
@@ -158,6 +163,7 @@ async def test_a_refused_expansion_blocks_no_other_change(env):
     assert env.kube.get(STATEFUL_SET, "hub-outfeed")["spec"]["template"]["spec"]["priorityClassName"] == "high"
 
 
+@pytest.mark.slow
 async def test_a_refused_expansion_is_undone_by_restoring_the_size(env):
     refuse_expansion(env)
     await resize(env, "40GiB")
@@ -206,6 +212,7 @@ async def test_invalid_pod_template_does_not_cause_statefulset_deletion(env):
     assert env.kube.get(STATEFUL_SET, "hub-outfeed")
 
 
+@pytest.mark.quick("valkey-main-valkey")
 @pytest.mark.parametrize(("section", "name"), [("service", "hub-outfeed"), ("valkey", "main-valkey")])
 async def test_new_default_storage_class_recreates_only_the_statefulset(section, name):
     harness = OperatorHarness()
@@ -221,6 +228,11 @@ async def test_new_default_storage_class_recreates_only_the_statefulset(section,
     assert spec["template"] == template
 
 
+@pytest.mark.quick(
+    "Pending-source1-storage1-StoragePending",
+    "Pending-source2-storage2-AsExpected",
+    "Pending-source3-storage3-StorageShrunk",
+)
 @pytest.mark.parametrize(
     ("phase", "source", "storage", "reason"),
     [
@@ -267,6 +279,7 @@ async def test_refused_expansion_is_retried_with_a_smaller_size(env):
     assert claimed(env) == "40Gi"
 
 
+@pytest.mark.quick("conditions1-delete its pod")
 @pytest.mark.parametrize(
     ("conditions", "remedy"),
     [([], "kubectl describe pvc"), ([{"type": "FileSystemResizePending", "status": "True"}], "delete its pod")],

@@ -120,6 +120,7 @@ async def test_one_poll_reads_all_secrets(unwatched, monkeypatch):
     assert passwords(unwatched) == {"app": "two", "web": "two"}
 
 
+@pytest.mark.slow
 async def test_slow_poll_neither_delays_nor_undoes_a_change(unwatched, monkeypatch):
     version_of = unwatched.world.secrets.version_of
     has_read = asyncio.Event()
@@ -143,6 +144,7 @@ async def test_slow_poll_neither_delays_nor_undoes_a_change(unwatched, monkeypat
     assert passwords(unwatched) == {"app": "two"}
 
 
+@pytest.mark.slow
 async def test_poll_reads_the_secrets_of_a_paused_store(unwatched):
     unwatched.annotate(STORE, "shop", **{"forebay.dev/paused": "true"})
     await unwatched.settle()
@@ -175,6 +177,7 @@ async def test_user_secret_has_an_encoded_uri_for_each_listener(deployed):
     }
 
 
+@pytest.mark.quick("hosts0-a/b")
 @pytest.mark.parametrize(("hosts", "named"), [(["a/b"], "a/b"), (["/"], "/"), (["a/b", "/"], "/")])
 async def test_user_secret_names_the_only_virtual_host_of_its_user(deployed, hosts, named):
     app = user("app")
@@ -217,6 +220,7 @@ async def test_unrelated_secret_is_neither_overwritten_nor_used(deployed):
     assert (passwords(deployed), list(connection(deployed, "web-storeuser"))) == ({"app": "one"}, ["FOREBAY_PASSWORD"])
 
 
+@pytest.mark.slow
 async def test_mqtt_certificate_and_device_authority_reach_the_pod(deployed):
     devices = {"caFrom": {"secretRef": {"name": "fleet", "key": "ca"}}}
     deployed.apply(secret("fleet", ca=1), secret("public", **dict.fromkeys(("tls.crt", "tls.key", "ca.crt"))))
@@ -279,6 +283,7 @@ async def test_verification_restores_a_secret_that_earlier_ones_skipped(deployed
     assert secret_texts(deployed.kube.get(SECRET, "app-storeuser"))["FOREBAY_PASSWORD"] == "one"
 
 
+@pytest.mark.slow
 async def test_verification_restores_a_secret_without_the_watch(unwatched):
     await unwatched.verify()
     unwatched.delete(SECRET, "app-storeuser")

@@ -77,6 +77,7 @@ async def test_edit_beyond_the_grant_keeps_the_previous_queue(env):
     assert (env.reason("StoreQueue", "red.jobs"), env.specs("StoreQueue")) == ("NotGranted", before)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("grants", [[], [GRANT | {"read": []}]], ids=["removed", "narrowed"])
 async def test_revocation_suspends_the_queue_until_the_grant_returns(env, grants):
     before = env.specs("StoreQueue"), env.specs("StoreUser")
@@ -149,6 +150,7 @@ async def test_suspension_stays_reported_although_the_remainder_is_granted(env, 
     assert env.condition(STORE, "shop", "Degraded")[0] == "False"
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("restarts", [False, True])
 async def test_missing_tls_secret_does_not_delay_a_revocation(env, restarts):
     await env.applied(child("StoreUser", "own", "news"), child("StoreUser", "gone", "news"))
@@ -175,6 +177,7 @@ async def test_narrowed_grant_of_a_blocked_store_reaches_a_pod_that_returns(env)
     assert "events" not in user["permissions"][0]["read"]
 
 
+@pytest.mark.slow
 async def test_full_configuration_drops_a_user_whose_grant_is_narrowed(env, monkeypatch):
     await env.applied(child("StoreUser", "web", permissions=[{"read": ".*"}]))
     monkeypatch.setattr(encoding, "INFLATED_LIMIT", 1)
@@ -186,6 +189,7 @@ def paused(body):
     return body | {"metadata": body["metadata"] | {"annotations": {"forebay.dev/paused": "true"}}}
 
 
+@pytest.mark.quick("paused", "invalid")
 @pytest.mark.parametrize(
     "held",
     [paused(store(mirrors=2, grants=[])), store(mirrors=-1, grants=[]), store(grants=[GRANT | {"names": ["no name"]}])],
@@ -212,6 +216,7 @@ def team_secret(encoded):
     return secret("login") | {"metadata": {"name": "login", "namespace": "red"}, "data": {"password": encoded}}
 
 
+@pytest.mark.slow
 async def test_second_password_comes_only_from_the_namespace_of_its_user(env):
     generated = team_passwords(env)
     await env.applied(secret("login", password=1), child("StoreUser", "app", secondPasswordFrom=PASSWORD))
@@ -284,6 +289,7 @@ async def test_paused_store_keeps_the_revocations_of_its_stored_authority(env):
     assert env.specs("StoreUser")["own"]["devices"]["revoked"] == ["a", "b"]
 
 
+@pytest.mark.slow
 async def test_blocked_store_restricts_its_own_users(env):
     fleet = {"caFrom": PASSWORD}
     await env.applied(
@@ -297,6 +303,7 @@ async def test_blocked_store_restricts_its_own_users(env):
     assert narrow.items() <= env.specs("StoreUser")["own"].items()
 
 
+@pytest.mark.quick("store")
 @pytest.mark.parametrize("lost", [(SECRET, "shop-store-config"), (STORE, "shop")], ids=["secret", "store"])
 async def test_suspended_queue_outlives_the_configuration_and_no_other_enters(env, lost):
     uid = env.kube.objects["StoreQueue", "red", "red.jobs"]["metadata"]["uid"]

@@ -34,6 +34,7 @@ async def renamed():
     return world
 
 
+@pytest.mark.slow
 async def test_renamed_store_names_the_old_volume_for_a_day(renamed):
     assert CLAIM in warning(renamed)
     assert ("new", "VolumeLeftBehind") in renamed.kube.events()
@@ -101,6 +102,7 @@ async def test_service_that_loses_the_race_for_the_record_tries_again_at_once():
     assert world.kube.get(SECRET, RECORD)["metadata"]["ownerReferences"][0]["name"] == CLAIM
 
 
+@pytest.mark.slow
 async def test_many_unused_volumes_cost_few_requests(renamed):
     async def count_requests():
         before = renamed.kube.transfers[VOLUME_CLAIM.plural]

@@ -320,6 +320,7 @@ def test_plain_and_wire_format_parse_to_the_same_result(content):
         assert try_parse(content, False)[0] == try_parse(stuff(content), True)[0]
 
 
+@pytest.mark.quick(" ")
 @pytest.mark.parametrize(
     "piece",
     [b"\r\n ", b" ", b"a", b":", b"\r", b"\r\n\t\r", b"Message-ID: \r\n", b"a,", b"\r\n.", b"(", b"X: \r\n \r\n"],

@@ -143,6 +143,7 @@ def test_history_expires_a_whole_day_once_its_retention_has_passed(history, dire
     assert [path.name for path in directory.glob("*.ids")] == ["2024-10-05.000.ids"]
 
 
+@pytest.mark.slow
 def test_expired_days_are_cleared_from_the_day_filter(history):
     for day in range(100):
         history.add_batch(keys(20, f"day{day}-"), NOW + day * DAY_MS)
@@ -211,6 +212,7 @@ def test_day_filter_keeps_its_entries_when_it_grows():
     assert day_filter.cells[(12345 + before) & day_filter.mask] == day_filter.span(3)
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("days", [1, 2, 7, 13, 100, 368])
 def test_day_filter_gives_each_live_span_a_distinct_mask(days):
     day_filter = DayFilter(days, 0)

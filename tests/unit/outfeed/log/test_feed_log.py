@@ -195,6 +195,7 @@ async def test_removing_a_peer_also_clears_its_bits_on_corrupt_records(disk):
         assert len(log.damage) == 1
 
 
+@pytest.mark.slow
 async def test_released_segment_is_deleted_once_the_history_covers_it(disk):
     async with open_feed_log(disk) as log:
         await log.append(records(0, SEGMENT_ENTRIES + 1))
@@ -219,6 +220,7 @@ async def test_newest_segment_is_not_deleted_even_if_fully_released(disk):
         assert disk.names("log") == ["0000000000.log"]
 
 
+@pytest.mark.slow
 async def test_segment_with_one_pending_article_is_compacted(disk):
     async with open_feed_log(disk) as log:
         await log.append(records(0, SEGMENT_ENTRIES + 1))

@@ -126,6 +126,7 @@ async def count_operations() -> int:
     return disk.operations
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("room", [0, 3], ids=["at the boundary", "across the boundary"])
 async def test_batch_that_begins_a_segment_survives_a_power_loss_right_after_its_append(room):
     disk = PowerLossDisk()
@@ -151,7 +152,7 @@ async def test_confirmed_records_survive_a_power_loss_at_every_operation(seed):
         await assert_recovered(disk.after_power_loss(rng), state, exact=rng is None)
 
 
-@pytest.mark.quick("24-4", "24-None", "30-4", "60-4", "66-4")
+@pytest.mark.quick("24-None", "66-4")
 @pytest.mark.parametrize("seed", [None, 4])
 @pytest.mark.parametrize("first_crash", range(12, 72, 6))
 async def test_power_loss_during_recovery_loses_no_confirmed_record(first_crash, seed):
@@ -167,6 +168,7 @@ async def test_power_loss_during_recovery_loses_no_confirmed_record(first_crash,
         await assert_recovered(again.after_power_loss(rng), state, exact=False)
 
 
+@pytest.mark.slow
 async def test_removing_a_peer_survives_a_power_loss_at_every_operation():
     async def remove(disk: PowerLossDisk, durably_released: set[bytes]) -> None:
         log = FeedLog.open(disk, SETTINGS)
@@ -214,7 +216,7 @@ async def test_records_that_a_restart_has_recovered_after_a_kill_survive_a_power
     assert crash_at > 8
 
 
-@pytest.mark.quick("killed")
+@pytest.mark.slow
 @pytest.mark.parametrize("killed", [False, True], ids=["stopped", "killed"])
 async def test_what_a_restart_finds_after_any_failed_sync_survives_a_power_loss(killed):
     for fail_at in count(1):

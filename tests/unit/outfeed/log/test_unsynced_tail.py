@@ -191,6 +191,7 @@ async def test_any_failed_sync_then_a_restart_and_a_power_loss_lose_nothing(work
         await volume.check(disk.after_power_loss())
 
 
+@pytest.mark.quick("collecting_garbage", "filling_the_disk")
 @pytest.mark.parametrize("workload", WORKLOADS)
 async def test_power_loss_after_a_workload_loses_no_confirmed_article(workload):
     async with Volume(PowerLossDisk()).running() as volume:

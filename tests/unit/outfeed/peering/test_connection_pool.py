@@ -627,6 +627,7 @@ def test_disconnect_tracker_forgets_answered_articles():
     assert not disconnects.isolating
 
 
+@pytest.mark.slow
 def test_disconnect_tracker_size_is_bounded():
     disconnects = DisconnectTracker()
     many = tokens(2 * MAX_TRACKED)

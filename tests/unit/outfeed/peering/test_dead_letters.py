@@ -48,6 +48,7 @@ async def test_next_page_starts_after_the_last_dead_letter_of_the_previous_page(
     assert (len(first), ids(second)) == (2, ["<three@example.org>"])
 
 
+@pytest.mark.quick("x", "-1", "1-1-1", "\\u0661-1")
 @pytest.mark.parametrize("token", ["x", "1", "1-", "-1", "1-x", "1-1-1", "\u0661-1"])
 async def test_malformed_page_token_is_rejected(peer, token):
     with pytest.raises(InvalidArgumentError) as refused:

@@ -18,6 +18,7 @@ from support.outfeed.peerfeed_harness import PeerfeedHarness
 from support.outfeed.recording_feed import tokens
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(0, 3 * SEGMENT_ENTRIES)))
 def test_seq_set_behaves_like_a_builtin_set(seqs):
     found, model = SeqSet(), set()

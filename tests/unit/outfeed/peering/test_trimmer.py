@@ -82,6 +82,7 @@ async def test_the_size_limit_drops_the_oldest_articles(peer, wait):
     assert await deliver(peer) == [3, 4, 5]
 
 
+@pytest.mark.quick("in_memory")
 @everywhere
 async def test_a_cutoff_drops_the_articles_before_it(peer, wait):
     await wait(peer)
@@ -93,6 +94,7 @@ async def test_a_cutoff_drops_the_articles_before_it(peer, wait):
     assert peer.feed.trimmer.cutoff == 0
 
 
+@pytest.mark.quick("in_redis")
 @everywhere
 async def test_an_article_beyond_the_maximum_age_is_not_sent(peer, wait):
     await wait(peer)

@@ -132,7 +132,7 @@ def check_alarms_agree(model):
     assert ALARM_LINK_DOWN not in dict(first + foreign)
 
 
-@pytest.mark.quick("0")
+@pytest.mark.slow
 @pytest.mark.parametrize("batch", range(8 * SCALE))
 def test_routers_reach_the_true_state_after_cuts(batch):
     for seed in range(batch * SEEDS_PER_TEST, (batch + 1) * SEEDS_PER_TEST):
@@ -145,7 +145,7 @@ def test_routers_reach_the_true_state_after_cuts(batch):
             assert set(model.crashed) <= set(watcher.crashes)
 
 
-@pytest.mark.quick("0", "4")
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("batch", range(8 * SCALE))
 def test_routers_agree_after_cuts_and_restarts(batch):
     for seed in range(batch * SEEDS_PER_TEST, (batch + 1) * SEEDS_PER_TEST):

@@ -284,6 +284,7 @@ def test_only_the_latest_processes_are_remembered(monkeypatch):
     assert [node.processes.has_returned(alarm, 0) for alarm in alarms] == [False, True, True]
 
 
+@pytest.mark.quick("((1, 2), (0, 1), (0, 2))-1.0")
 @cuts
 @pytest.mark.parametrize("order", list(permutations(TRIANGLE)), ids=str)
 def test_thread_that_moves_during_a_cut_is_known_everywhere_and_has_not_crashed(seconds, order):

@@ -63,6 +63,7 @@ class Domain:
         return {index for index, comments in enumerate(self.comments) if "stalled" in comments}
 
 
+@pytest.mark.quick("0.0-1-1.0")
 @cuts
 @pytest.mark.parametrize("clearing", [0, 1])
 @pytest.mark.parametrize("skew", [-3600.0, 0.0, 3600.0])
@@ -100,6 +101,7 @@ def test_alarm_can_be_raised_again_at_once_by_a_router_whose_clock_is_behind():
     assert domain.comments == [["low"], ["low"]]
 
 
+@pytest.mark.quick("((0, 2), (1, 2), (0, 1))")
 @pytest.mark.parametrize("order", list(permutations([(0, 1), (0, 2), (1, 2)])), ids=str)
 def test_cleared_alarm_ends_at_a_router_that_learns_of_it_only_afterwards(order):
     domain = Domain(3)

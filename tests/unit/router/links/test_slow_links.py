@@ -95,6 +95,7 @@ def test_a_slow_link_pauses_the_sender_and_resumes_it():
     simulate(scenario, "grpc")
 
 
+@pytest.mark.slow
 def test_retransmissions_of_parcels_that_the_link_still_holds_are_discarded():
     async def scenario(simulation):
         for _ in range(3):
@@ -187,6 +188,7 @@ def test_a_udp_link_follows_a_change_of_the_callers_address():
     simulate(scenario, "udp", 256e3)
 
 
+@pytest.mark.slow
 def test_a_router_that_sends_heartbeats_but_acknowledges_nothing_is_down():
     async def scenario(simulation):
         [neighbor] = simulation.west.neighbors

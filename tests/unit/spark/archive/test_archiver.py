@@ -50,15 +50,7 @@ def fault(step, ledger, output):
     }[step]
 
 
-@pytest.mark.quick(
-    "delta-verify",
-    "delta-commit",
-    "delta-reply to the commit",
-    "parquet-read",
-    "parquet-write",
-    "parquet-commit",
-    "parquet-reply to the commit",
-)
+@pytest.mark.quick("parquet-commit")
 @pytest.mark.parametrize("step", ["read", "write", "verify", "commit", "reply to the commit"])
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_failed_step_leaves_the_queue_whole_and_the_next_run_archives_it_once(store, tmp_path, kind, step):
@@ -73,6 +65,7 @@ async def test_failed_step_leaves_the_queue_whole_and_the_next_run_archives_it_o
     assert await store.bodies("orders") == []
 
 
+@pytest.mark.slow
 async def test_batch_that_is_committed_but_still_queued_is_archived_once_after_a_conversion(store, tmp_path):
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(*fault("reply to the commit", ParquetLedger, tmp_path))
@@ -83,6 +76,7 @@ async def test_batch_that_is_committed_but_still_queued_is_archived_once_after_a
     assert (committed_bodies(tmp_path), await store.bodies("orders")) == (BODIES, [])
 
 
+@pytest.mark.quick("parquet")
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_message_that_arrives_during_a_batch_stays_in_the_queue(store, tmp_path, monkeypatch, kind):
     loop = asyncio.get_running_loop()
@@ -95,6 +89,7 @@ async def test_message_that_arrives_during_a_batch_stays_in_the_queue(store, tmp
     assert (committed_bodies(tmp_path), await store.bodies("orders")) == (BODIES, [b"late"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_merge_that_fails_to_commit_leaves_its_inputs(store, tmp_path, monkeypatch, kind):
     merge = ParquetLedger.compact

@@ -54,12 +54,14 @@ def gaps(table):
     return [(gap.cause, gap.version, gap.messages, gap.positions) for gap in open_ledger(table).progress.gaps]
 
 
+@pytest.mark.slow
 def test_next_commit_repeats_an_overwritten_one(table, ledger):
     write_version(table, commit_rows(table, ledger, [1, 2]))
     commit_rows(table, ledger, [3])
     assert (positions(table), gaps(table)) == ([0, 1, 2, 3], [])
 
 
+@pytest.mark.slow
 def test_next_run_repeats_overwritten_commits_with_their_progress(table, ledger):
     versions = [commit_rows(table, ledger, [position]) for position in (1, 2, 3)]
     write_version(table, versions[0])
@@ -86,6 +88,7 @@ def test_idle_job_notices_a_late_overwrite_and_deletes_settled_copies(table, job
     assert len(list(tmp_path.glob("_forebay_commits/*"))) == 1  # that of the repetition
 
 
+@pytest.mark.slow
 def test_repair_that_is_interrupted_doubles_no_row_after_a_merge(table, job, ledger, tmp_path):
     write_version(table, commit_rows(table, ledger, [1]))
     copies = {file: file.read_bytes() for file in tmp_path.glob("_forebay_commits/*")}
@@ -106,7 +109,7 @@ def test_commit_that_a_checkpoint_has_kept_is_not_added_twice(table, job, ledger
     assert not any('"add"' in file.read_text() for file in later)  # a streaming reader would get the row again
 
 
-@pytest.mark.quick("True")
+@pytest.mark.slow
 @pytest.mark.parametrize("is_merged", [False, True])
 def test_delete_that_a_checkpoint_hides_is_repeated(table, job, ledger, is_merged):
     commit_rows(table, ledger, [1, 2])
@@ -118,6 +121,7 @@ def test_delete_that_a_checkpoint_hides_is_repeated(table, job, ledger, is_merge
     assert (gaps(table), positions(table)) == ([], [0, 2, 5])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("operation", "remaining"),
     [
@@ -168,6 +172,7 @@ def test_property_that_a_checkpoint_hides_is_set_again(table, job, ledger, tmp_p
     assert (gaps(table), delta_table(tmp_path).metadata().configuration["delta.appendOnly"]) == ([], "true")
 
 
+@pytest.mark.slow
 def test_hidden_update_whose_files_are_merged_becomes_a_gap(table, job, ledger):
     with overwriting(table, lambda other: other.update({"priority": "1"})) as version:
         commit_rows(table, ledger, [1])
@@ -176,6 +181,7 @@ def test_hidden_update_whose_files_are_merged_becomes_a_gap(table, job, ledger):
     assert (gaps(table), positions(table)) == ([("changeLost", version, 0, ())], [0, 1])
 
 
+@pytest.mark.slow
 def test_hidden_delete_whose_condition_cannot_be_evaluated_becomes_a_gap(table, job, ledger, tmp_path):
     with overwriting(table, lambda other: other.delete("position = 0")) as version:
         commit_rows(table, ledger, [1])
@@ -186,6 +192,7 @@ def test_hidden_delete_whose_condition_cannot_be_evaluated_becomes_a_gap(table, 
     assert (gaps(table), positions(table)) == ([("changeLost", version, 0, ())], [0, 1])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_hidden", [False, True])
 def test_repair_that_is_run_twice_repeats_the_other_commit_at_most_once(table, job, ledger, tmp_path, is_hidden):
     commit_rows(table, ledger, [1, 2])
@@ -231,7 +238,7 @@ def test_overwritten_deletion_is_repeated(table, ledger, tmp_path):
     assert positions(table) == [0, 2]
 
 
-@pytest.mark.quick("; -- odd rows")
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["", " -- odd rows", "; -- odd rows"])
 def test_deletion_that_an_optimize_overwrites_is_repeated_without_later_messages(table, ledger, ending):
     commit_rows(table, ledger, [1, 2])
@@ -242,6 +249,7 @@ def test_deletion_that_an_optimize_overwrites_is_repeated_without_later_messages
     assert (gaps(table), positions(table)) == ([], [0, 2, 3])
 
 
+@pytest.mark.slow
 def test_overwritten_deletion_of_an_earlier_release_becomes_a_gap_if_its_condition_is_unchecked(table, job, ledger):
     commit_rows(table, ledger, [1, 2])
     with overwriting(table, lambda other: other.optimize.compact()) as version:
@@ -280,6 +288,7 @@ def test_overwritten_change_of_the_schema_is_repeated(table, job, tmp_path):
     assert delta_table(tmp_path).schema().fields[-1].name == "id"
 
 
+@pytest.mark.slow
 def test_restore_becomes_one_gap_without_the_rows_that_were_deleted_or_merged(table, job, ledger, tmp_path):
     target = commit_rows(table, ledger, [1, 2])
     delete_rows(table.root, "position = 1")

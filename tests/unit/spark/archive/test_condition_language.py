@@ -60,6 +60,7 @@ def orders(tmp_path_factory):
     return str(root)
 
 
+@pytest.mark.quick("INTERVAL '1 year' < (now() - placed)-1")
 @pytest.mark.parametrize(
     ("condition", "count"),
     [
@@ -137,7 +138,7 @@ def test_unchecked_condition_in_the_log_is_applied_only_if_deltalake_has_written
         logged(ENGINE, "n / 2 = 1", rows)
 
 
-@pytest.mark.quick("code <> 42")
+@pytest.mark.slow
 @pytest.mark.parametrize(("condition", "remedy"), DOUBTFUL, ids=[each[0] for each in DOUBTFUL])
 def test_row_that_spark_would_not_select_stops_the_deletion(tmp_path, condition, remedy):
     create_differing(tmp_path)
@@ -149,6 +150,7 @@ def test_row_that_spark_would_not_select_stops_the_deletion(tmp_path, condition,
     assert delete_rows(str(tmp_path), remedy)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [pa.float32(), pa.float64()], ids=str)
 def test_nan_is_the_greatest_number_whatever_its_sign(kind):
     values = [-math.nan, math.nan, -1.0, None]
@@ -156,6 +158,7 @@ def test_nan_is_the_greatest_number_whatever_its_sign(kind):
     assert [selected(rows, text) for text in ("x < 0", "x > 100", "x = y")] == [[2], [0, 1], [0, 1]]
 
 
+@pytest.mark.slow
 def test_row_that_only_spark_would_select_raises_after_the_deletion(tmp_path):
     create_differing(tmp_path)
     with pytest.raises(MissedRowsError, match="1 row was deleted, but the condition misses 1 row that Spark SQL"):
@@ -170,6 +173,11 @@ def test_row_that_arrives_after_the_review_stays_if_spark_would_not_select_it(tm
     assert delete_rows(str(tmp_path), "code <> 42") == 0
 
 
+@pytest.mark.quick(
+    "deltalake.DeltaTable.file_uris-TimeoutError",
+    "deltalake.DeltaTable.file_uris-OSError",
+    "deltalake.DeltaTable.file_uris-Exception",
+)
 @pytest.mark.parametrize("error", [TimeoutError, OSError, ValueError, Exception])
 @pytest.mark.parametrize(
     "step",
@@ -189,6 +197,7 @@ def test_exception_of_the_program_during_a_check_deletes_nothing(orders, monkeyp
     assert delta_table(orders).version() == 0
 
 
+@pytest.mark.slow
 def test_dry_run_counts_the_rows_about_which_it_has_doubts(tmp_path):
     create_differing(tmp_path)
     assert delete_rows(str(tmp_path), "code <> 42", dry_run=True) == 1

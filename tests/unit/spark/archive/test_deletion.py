@@ -43,6 +43,7 @@ def positions(table):
     return sorted(map(int, committed_bodies(table.root.path)))
 
 
+@pytest.mark.slow
 def test_each_file_is_rewritten_once_while_matching_rows_keep_arriving(table):
     ledger, rewritten = open_ledger(table), []
 
@@ -55,6 +56,7 @@ def test_each_file_is_rewritten_once_while_matching_rows_keep_arriving(table):
     assert (positions(table), len(rewritten), len(set(rewritten))) == ([1, 3, 31, 40, 41], 4, 4)
 
 
+@pytest.mark.slow
 def test_rows_that_a_merge_moves_meanwhile_are_deleted_and_their_first_copies_too(table, tmp_path):
     merge = before_first_commit(lambda: Maintenance(table, DeltaLog(table), ["orders"]).run(id, lambda: False))
     assert delete(table, "position IN (0, 2)", merge) == 2
@@ -62,6 +64,7 @@ def test_rows_that_a_merge_moves_meanwhile_are_deleted_and_their_first_copies_to
     assert len(list(tmp_path.glob("queue=*/*/*"))) == 5  # the three originals, the merged file and its copy
 
 
+@pytest.mark.slow
 def test_failed_attempt_leaves_no_copies(table, tmp_path):
     def fail(tasks):
         run_here(tasks)
@@ -183,6 +186,7 @@ SKIPPING = ("TOTAL", "total <", "total = 1.5", "code IN (42, 'x')", "code BETWEE
 """Conditions by which a file could be skipped wrongly."""
 
 
+@pytest.mark.quick("total < 1.5-deleted8", "code IN (42, 'x')-deleted17")
 @pytest.mark.parametrize(("condition", "deleted"), meanings("headers.ID", *SKIPPING))
 def test_condition_deletes_the_rows_that_its_author_means(people, tmp_path, condition, deleted):
     shutil.copytree(people, tmp_path, dirs_exist_ok=True)
@@ -226,6 +230,11 @@ def nested(condition, levels):
     return "(" * levels + condition + ")" * levels
 
 
+@pytest.mark.quick(
+    "code IN (7, +42)-write '\\\\+42' or '42'-code IN ('7', '+42')-0",
+    "date > 2026-03-01-write a date as '2026-03-01'-date > '2026-03-01'-0",
+    "ends > now() + INTERVAL '1.5 years'-a whole number-ends > now() + INTERVAL '1800 months'-1",
+)
 @pytest.mark.parametrize(
     ("condition", "problem", "corrected", "deleted"),
     [
@@ -292,6 +301,7 @@ def test_invalid_condition_and_append_only_table_are_refused(table, tmp_path):
     assert delete_rows(table.root, "position = 1") == 1
 
 
+@pytest.mark.slow
 def test_rows_of_other_engines_are_deleted_also_without_a_partition(table, tmp_path):
     append_to_table(tmp_path, [row(5), row(6), row(7, queue=None), row(8, queue="a b:c"), row(9, queue="a b:c")])
     assert delete_rows(table.root, "position IN (6, 7, 8)") == 3

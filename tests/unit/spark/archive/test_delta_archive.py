@@ -48,6 +48,7 @@ def age(files, days):
         os.utime(file, (time.time() - days * DAY,) * 2)
 
 
+@pytest.mark.quick("6-False")
 @pytest.mark.parametrize(("days", "is_deleted"), [(6, False), (8, True)])
 def test_vacuum_deletes_only_abandoned_files_and_former_records_after_the_retention(table, tmp_path, days, is_deleted):
     ledger = open_ledger(table)

@@ -50,6 +50,7 @@ def logged_directories(table):
     return [file.logged_path.partition("/")[0] for file in table_files(DeltaTable(str(table.root)), table.root)]
 
 
+@pytest.mark.slow
 def test_colons_are_escaped_because_java_takes_them_for_a_scheme(table, tmp_path):
     create_with_rows(table, [row(0, queue="shop::history")])
     assert logged_directories(table) == ["queue=shop%253A%253Ahistory"]
@@ -65,6 +66,7 @@ def test_file_with_colons_in_its_path_is_read_and_moved(table, tmp_path, monkeyp
     assert (logged_directories(table), committed_bodies(tmp_path)) == (["queue=shop%253A%253Ahistory"], [b"0"])
 
 
+@pytest.mark.slow
 def test_file_with_another_spelling_is_merged(table, tmp_path):
     create_with_rows(table, [row(0)], [row(1)])
     rename_file(tmp_path, "ab/é*.parquet")
@@ -72,6 +74,7 @@ def test_file_with_another_spelling_is_merged(table, tmp_path):
     assert (len(committed_files(tmp_path)), committed_bodies(tmp_path)) == (1, [b"0", b"1"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("queue", ["shop::history", pytest.param("é+b", marks=pytest.mark.slow)])
 def test_deleted_values_leave_the_files_and_the_log_after_the_retention(table, tmp_path, monkeypatch, queue):
     create_with_rows(table, [row(n, queue=queue, address=name) for n, name in enumerate(["secret-a", "secret-b", "x"])])

@@ -28,7 +28,7 @@ def recorded(output, *options):
     return [(gap["messages"], gap["positions"], gap["cleared"]) for gap in gaps]
 
 
-@pytest.mark.quick("delta")
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_gap_fails_one_run_and_is_reported_until_it_is_cleared(store, tmp_path, kind):
     await archive(tmp_path, kind)

@@ -13,6 +13,7 @@ from support.spark.conditions import selected
 TESTS = [f"n = {number}" for number in range(2, 25)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "condition",
     [
@@ -34,6 +35,7 @@ def test_condition_that_is_too_deep_for_the_engine_is_refused_as_such():
         selected(pa.table({"n": [2]}), condition)
 
 
+@pytest.mark.slow
 def test_engine_gets_no_long_chain_of_alternatives():
     """Its time would grow with the square of the chain's length."""
     text = " OR ".join(f"n = {number} OR n > {number}" for number in range(3000))

@@ -26,6 +26,7 @@ from support.spark.shared_tables import maintain
 pytestmark = pytest.mark.usefixtures("without_syncs")
 
 
+@pytest.mark.quick("n INT, buyer STRUCT<age: INT>, lines ARRAY<STRUCT<sku: INT>>-buyer.id = 42-False")
 @pytest.mark.parametrize(
     ("first", "condition", "is_merged"),
     [
@@ -47,6 +48,7 @@ def test_older_rows_are_counted_until_the_advised_backfill_has_run(tmp_path, cap
     assert not caplog.text
 
 
+@pytest.mark.slow
 def test_older_row_is_counted_in_a_file_that_also_has_later_rows(tmp_path, caplog):
     table = Destination.open(Location.of(tmp_path), None)
     create_with_rows(table, [order(0, 42), row(1, 10**10, body=b"{}")])
@@ -64,6 +66,10 @@ def test_condition_on_original_columns_and_members_gives_no_warning(tmp_path, ca
     assert "cannot examine" not in caplog.text
 
 
+@pytest.mark.quick(
+    "n INT, buyer STRUCT<age: INT>, lines ARRAY<STRUCT<sku: INT>>-n INT, id INT AS (n + 1)-{}",
+    "-n INT, id INT AS (n + 1)-{}",
+)
 @pytest.mark.parametrize(
     ("first", "added", "body"),
     [(FIRST, "id INT", None), (FIRST, "n INT, id INT AS (n + 1)", b"{}"), ("", "n INT, id INT AS (n + 1)", b"{}")],
@@ -83,7 +89,7 @@ def test_nulls_beyond_the_limit_are_counted_without_their_bodies(tmp_path, caplo
     assert "finds null in 2 rows from before the column Customer" in caplog.text
 
 
-@pytest.mark.quick("null")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("first", "condition", "is_merged"),
     [
@@ -155,6 +161,7 @@ def test_undecided_row_is_deleted_only_with_force(tmp_path, added, body):
     assert delete_rows(table.root, "id IS NULL", force=True) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("force", "remaining"), [(False, [(0,), (1,)]), (True, [(0,)])])
 def test_failure_to_parse_a_body_raises_and_says_if_rows_are_gone(tmp_path, monkeypatch, force, remaining):
     def fail(*_):
@@ -167,6 +174,7 @@ def test_failure_to_parse_a_body_raises_and_says_if_rows_are_gone(tmp_path, monk
     assert table_rows(tmp_path, "position") == remaining
 
 
+@pytest.mark.slow
 def test_unreadable_file_fails_the_check_even_if_the_condition_rules_it_out(tmp_path):
     table = create(tmp_path, [order(0, 42)], FIRST)
     Path(committed_files(tmp_path)[0].path).unlink()

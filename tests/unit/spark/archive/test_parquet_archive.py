@@ -69,6 +69,7 @@ def visible_bodies(root):
     return sorted(body for file in files for body in read_file(Location.of(file))["body"].to_pylist())
 
 
+@pytest.mark.quick("deleted")
 @pytest.mark.parametrize("staging", ["kept", "deleted"])
 def test_next_run_finds_each_recorded_row_once_after_a_kill_at_any_change(tmp_path, staging):
     with opened(tmp_path / "start") as ledger:

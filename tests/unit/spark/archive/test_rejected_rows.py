@@ -138,6 +138,7 @@ def test_column_that_was_added_later_is_read_from_the_bodies_of_rejected_rows(ta
     assert rejected(tmp_path) == [2, 3, 4, 5, 7, 8]
 
 
+@pytest.mark.slow
 def test_rejected_row_that_spark_would_not_select_stops_the_deletion(table, tmp_path):
     condition = "position > 1 AND address <> 42"
     with pytest.raises(OptionError, match=r"selects 4 rejected rows in .* that Spark SQL would not select"):

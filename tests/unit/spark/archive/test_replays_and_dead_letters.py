@@ -43,6 +43,7 @@ def test_replay_is_marked_and_leaves_its_virtual_host_only_by_name(queue, archiv
     assert message.headers.get("x-forebay-original-address", address) == "orders"
 
 
+@pytest.mark.quick("parquet")
 @pytest.mark.parametrize("kind", LEDGERS)
 async def test_replayed_message_is_not_archived_but_a_result_with_its_headers_is(store, tmp_path, kind):
     forwarded = pb.Message(address="orders", body=b"copy", headers=replayed(source=tmp_path, address="jobs").headers)
@@ -53,12 +54,14 @@ async def test_replayed_message_is_not_archived_but_a_result_with_its_headers_is
     assert (committed_bodies(tmp_path), await store.bodies("orders")) == (sorted([*BODIES, b"copy", b"result"]), [])
 
 
+@pytest.mark.slow
 async def test_replay_of_another_archive_and_marks_without_the_key_are_archived(store, tmp_path):
     await store.publish(replayed(source=tmp_path / "other"), replayed())
     await archive(tmp_path / "lake", "parquet")
     assert committed_bodies(tmp_path / "lake") == sorted([*BODIES, b"copy", b"copy"])
 
 
+@pytest.mark.slow
 async def test_replayed_message_is_archived_on_request(store, tmp_path):
     await store.publish(replayed(source=tmp_path))
     await archive(tmp_path, "parquet", "--include-replays")

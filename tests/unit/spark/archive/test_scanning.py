@@ -73,7 +73,7 @@ def test_random_condition_has_the_same_effect_in_tasks(tmp_path, caplog, seed):
         assert run(FakeExecutors()) == run()
 
 
-@pytest.mark.quick("rows")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("condition", "limit", "expected"),
     [
@@ -94,6 +94,7 @@ def test_warnings_and_refusals_are_the_same_in_tasks(tmp_path, caplog, monkeypat
     assert executors.jobs
 
 
+@pytest.mark.quick("lower(try_cast(BODY as string)) ILIKE")
 @pytest.mark.parametrize("start", ["try_cast(`body` AS STRING) LIKE", "lower(try_cast(BODY as string)) ILIKE"])
 def test_pattern_on_the_body_reports_a_row_that_has_none(tmp_path, caplog, start):
     (table := tmp_path / "table").mkdir()
@@ -115,7 +116,7 @@ class CancellingExecutors(FakeExecutors):
         return super().__call__(tasks)
 
 
-@pytest.mark.quick("by a column")
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "condition",
     [
@@ -137,6 +138,7 @@ def test_cancelling_any_job_ends_the_deletion_and_the_error_reports_deleted_rows
         assert len(rows) == before or f"'{before - len(rows)} row" in result
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("dry_run", "deleted"), [(False, "1 row was"), (True, "0 rows were")])
 def test_cancellation_of_the_final_review_says_how_many_rows_are_gone(tmp_path, dry_run, deleted):
     create(tmp_path, [order(0, 42), order(1, 43)], FIRST, SECOND)

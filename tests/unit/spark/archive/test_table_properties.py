@@ -134,6 +134,7 @@ def test_refusal_advises_dropping_a_feature_only_if_delta_spark_can_drop_it(tabl
     assert ("DROP FEATURE" in str(refusal.value)) == is_droppable
 
 
+@pytest.mark.slow
 def test_protected_history_is_deleted_only_as_a_whole_and_its_commits_first(table, monkeypatch):
     maintain(table)
     commit_rows(table, open_ledger(table), [4])
@@ -156,6 +157,7 @@ def test_protected_history_is_deleted_only_as_a_whole_and_its_commits_first(tabl
     assert positions(table) == [0, 1, 2, 3, 4, 5]
 
 
+@pytest.mark.quick("properties2-3-True")
 @pytest.mark.parametrize(
     ("properties", "days", "is_cleaned"),
     [
@@ -175,6 +177,7 @@ def test_log_is_cleaned_as_its_properties_say(table, properties, days, is_cleane
     assert (first_version(table) > 0) == is_cleaned
 
 
+@pytest.mark.slow
 def test_log_is_cut_only_at_a_whole_checkpoint_before_every_retained_version(table, tmp_path):
     whole = checkpoint(table)
     partial = set_properties(table, {})
@@ -221,6 +224,7 @@ def erased(table):
     return delta_table(table.root).version()
 
 
+@pytest.mark.slow
 def test_hourly_vacuums_keep_every_state_and_the_deadline_of_an_erasure(table, erased):
     pass_time(table, minutes=59)
     maintain(table)
@@ -233,6 +237,7 @@ def test_hourly_vacuums_keep_every_state_and_the_deadline_of_an_erasure(table, e
     assert not is_in_log(table, "secret")
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("has_condition", [True, False])
 def test_overdue_erasure_leaves_the_log_of_an_idle_table_at_the_next_vacuum(table, erased, has_condition):
     if not has_condition:  # as Trino logs it
@@ -270,6 +275,7 @@ def test_sidecars_checksums_and_compacted_commits_expire_with_their_versions(tab
     assert [file for file in (shared, recent, replaced, *expired) if file.exists()] == [shared, recent]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "expected"),
     [
@@ -286,6 +292,7 @@ def test_retention_is_read_as_delta_spark_reads_it(table, text, expected):
     assert retention(delta_table(table.root)) == expected
 
 
+@pytest.mark.slow
 def test_removed_file_stays_for_a_retention_that_deltalake_cannot_read(table, tmp_path):
     file = Path(committed_files(tmp_path)[0].path)
     removal = {"path": str(file.relative_to(tmp_path)), "dataChange": True}

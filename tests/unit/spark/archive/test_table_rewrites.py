@@ -70,6 +70,7 @@ def expected(job, positions=(0, 1, 2)):
     return [(each, "orders", DATES[each] if job is backfill else str(START.date())) for each in positions]
 
 
+@pytest.mark.quick("merge-filesCompacted")
 @pytest.mark.parametrize(("job", "figure"), [(merge, "filesCompacted"), (backfill, "filesRewritten")])
 def test_rewrite_whose_commit_got_no_reply_keeps_each_row_once(table, monkeypatch, job, figure):
     commit = type(table.storage).replace
@@ -85,6 +86,7 @@ def test_rewrite_whose_commit_got_no_reply_keeps_each_row_once(table, monkeypatc
     assert set(before).isdisjoint(committed_files(table.root.path))
 
 
+@pytest.mark.quick("merge")
 @pytest.mark.parametrize("job", [merge, backfill])
 def test_rewrite_does_not_restore_a_row_that_was_deleted_meanwhile(table, job):
     job(replace(table, run_tasks=before_first_commit(lambda: DeltaTable(table.root.path).delete("position = 0"))))
@@ -128,6 +130,7 @@ def test_backfill_keeps_the_files_and_values_that_it_cannot_improve(tmp_path):
     assert read_file(before[0])["at"].to_pylist() == [START.date()]
 
 
+@pytest.mark.slow
 def test_backfill_keeps_a_file_of_which_it_has_missed_rows(table, monkeypatch):
     read = backfill_task.read_batches
     monkeypatch.setattr(backfill_task, "read_batches", lambda *file: (rows[:1] for rows in read(*file)))

@@ -126,6 +126,7 @@ def test_added_fields_get_columns_unless_the_user_has_chosen_some():
     assert follow_message(parse_schema("id BIGINT"), before, after) == []
 
 
+@pytest.mark.slow
 def test_deeply_nested_message_gets_a_valid_schema():
     levels = "".join(f"message M{n} {{ repeated M{n + 1} a = 1; repeated M{n + 1} b = 2; }}" for n in range(30))
     source = (

@@ -61,6 +61,7 @@ def expected_rows(records):
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keys", [KEYS, ()])
 def test_regular_messages_are_decoded_without_protobuf(monkeypatch, keys):
     monkeypatch.delattr(pages, "_decode_each")

@@ -95,6 +95,7 @@ def replay(bodies=BODIES, run_id="first", queue="orders", first=1):
     return list(Replay(StoreEndpoint(OPTIONS["store"]), run_id)._publish([(queue, [rows])]))
 
 
+@pytest.mark.quick("task6-difference6")
 @pytest.mark.parametrize(
     ("task", "difference"),
     [
@@ -129,6 +130,7 @@ def test_retry_of_a_task_is_deduplicated_only_if_its_rows_are_the_same(store, ta
     assert store.bodies == BODIES + [b"other"] * len(BODIES)
 
 
+@pytest.mark.quick("write-b")
 @pytest.mark.parametrize("refused", BODIES)
 @pytest.mark.parametrize("task", [write, stream])
 def test_write_fails_if_the_store_refuses_any_batch(store, task, refused):
@@ -144,6 +146,7 @@ def test_retry_with_the_same_rows_in_another_order_is_deduplicated(store, task):
     assert store.bodies == BODIES
 
 
+@pytest.mark.quick("false-retried0-c")
 @pytest.mark.parametrize("refused", BODIES)
 @pytest.mark.parametrize("retried", [BODIES, BODIES[::-1]])
 @pytest.mark.parametrize("preserve_order", ["false", None])

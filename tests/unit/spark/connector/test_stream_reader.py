@@ -49,6 +49,7 @@ async def query(**changes):
 MODES = [({}, False), ({"readOnly": "true"}, False), ({"readOnly": "false"}, True), ({"claim": "totals"}, True)]
 
 
+@pytest.mark.quick("options1-False")
 @pytest.mark.parametrize(("options", "removes"), MODES)
 async def test_batch_leaves_the_queue_only_on_request_and_when_spark_asks_for_the_next(store, options, removes):
     offset = None
@@ -59,6 +60,7 @@ async def test_batch_leaves_the_queue_only_on_request_and_when_spark_asks_for_th
     assert bool(offset["claim"]) == removes
 
 
+@pytest.mark.quick("options1-False", "options3-True")
 @pytest.mark.parametrize(("options", "removes"), MODES)
 async def test_query_without_options_continues_with_the_mode_claim_and_position_of_its_checkpoint(
     store, options, removes

@@ -120,6 +120,7 @@ def run_job_with(log, step, action):
         run_job(log)
 
 
+@pytest.mark.quick("merge")
 @pytest.mark.parametrize("step", STEPS)
 def test_log_file_that_is_closed_during_a_run_is_left_to_the_next(log, step):
     run_job_with(log, step, lambda: (log / "3.jsonl").write_text("outcomes 3\n"))

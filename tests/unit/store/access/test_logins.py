@@ -210,6 +210,7 @@ NEW_USER_VERSIONS = {
 """The same, for changes after which all of the user's clients have to log in again."""
 
 
+@pytest.mark.quick("user invalid", "device removed", "certificate name changed", "certificate required")
 @pytest.mark.parametrize("case", CHANGES | NEW_USER_VERSIONS)
 async def test_change_ends_and_refuses_exactly_the_logins_that_it_concerns(listener, case):
     change, locked_out = (CHANGES | NEW_USER_VERSIONS)[case]
@@ -267,6 +268,7 @@ async def test_expiry_ends_and_refuses_the_logins_by_certificate(listener, monke
     assert await listener.refused() == BY_CERTIFICATE
 
 
+@pytest.mark.quick("device password outside MQTT", "device ''", "device '#'", "device 'a\\\\tb'")
 @pytest.mark.parametrize(
     "login",
     [
@@ -310,6 +312,7 @@ async def test_right_password_gets_in_while_two_outdated_ones_alternate(listener
     assert await listener.admits(**login)
 
 
+@pytest.mark.slow
 async def test_concurrent_guesses_are_throttled_too(listener):
     passwords = [*(b"%d" % number for number in range(FREE_GUESSES)), b"meter"]
     assert not any(await asyncio.gather(*(listener.admits(name="meter", password=each) for each in passwords)))

@@ -18,6 +18,7 @@ async def test_confirmed_message_survives_a_power_loss(core, peer):
     assert await core.contents("orders") == [b"before confirms", b"confirmed"]
 
 
+@pytest.mark.quick("True-1")
 @pytest.mark.parametrize("earlier", [1, 3])
 @pytest.mark.parametrize("transient", [False, True])
 async def test_message_in_flight_at_confirm_select_does_not_confirm_a_later_one(core, peer, earlier, transient):
@@ -34,6 +35,7 @@ async def test_refused_message_gets_a_nack(core, peer):
     assert [await peer.receive() for _ in range(2)] == [Basic.Ack(1), Basic.Nack(2, requeue=False)]
 
 
+@pytest.mark.slow
 async def test_each_unrouted_mandatory_message_returns_before_its_confirm(peer):
     await peer.call(Confirm.Select())
     peer.write(*publish_frames(b"x", "nowhere", mandatory=True, message_id="7") * 2)
@@ -43,6 +45,7 @@ async def test_each_unrouted_mandatory_message_returns_before_its_confirm(peer):
     assert isinstance(await peer.receive(), Basic.Ack)
 
 
+@pytest.mark.quick("7", "10000")
 @pytest.mark.parametrize("size", [1, 7, 50, 10_000])
 async def test_messages_do_not_depend_on_how_the_input_is_split(peer, size):
     bodies = [b"one", b"two", b"", b"", b"several frames", b"six", b"four"]
@@ -59,6 +62,7 @@ async def test_frames_of_two_channels_may_alternate(peer):
     assert [(each.body, each.properties.type) for each in await peer.drain()] == [(b"one", "1"), (b"two", "2")]
 
 
+@pytest.mark.slow
 async def test_priority_and_expiration_apply(core, peer):
     await core.declare("ranked", {"x-max-priority": 200})
     peer.publish(b"low", "ranked", priority=1, expiration="3600000")
@@ -108,6 +112,7 @@ async def test_direct_reply_reaches_the_current_consumer(peer):
         await peer.call(Basic.Cancel(tag))
 
 
+@pytest.mark.quick("options4-406", "options5-406")
 @pytest.mark.parametrize(
     ("options", "code"),
     [

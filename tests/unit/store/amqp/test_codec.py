@@ -50,6 +50,7 @@ MESSAGES = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(PROPERTIES)
 def test_valid_properties_become_the_same_message(data):
     assert check_translation(data).amqp_properties == data

@@ -87,6 +87,7 @@ async def test_transient_message_reaches_a_waiting_consumer_without_a_commit(cor
     assert (counters.published, counters.delivered, counters.acked) == (1, 1, no_ack)
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("no_ack", [False, True])
 async def test_transient_message_does_not_overtake_an_uncommitted_one(core, peer, no_ack):
     await peer.call(Basic.Consume(0, "orders", "worker", no_ack=no_ack))

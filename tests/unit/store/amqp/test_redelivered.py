@@ -5,7 +5,7 @@ import pytest
 from support.store.amqp_peer import AmqpPeer
 
 
-@pytest.mark.quick("restarts0-arguments0", "restarts1-arguments2", "restarts2-arguments1")
+@pytest.mark.quick("restarts0-arguments0", "restarts2-arguments1")
 @pytest.mark.parametrize("arguments", [{}, {"x-max-priority": 3}, {"x-queue-type": "quorum"}])
 @pytest.mark.parametrize("restarts", [["clean"], ["crash"], ["crash", "clean"]])
 async def test_only_messages_from_before_a_crash_are_flagged(core, arguments, restarts):

@@ -39,6 +39,7 @@ async def outcome(core, peer):
     return b"".join(await core.contents("tasks")), b"".join(await core.contents("orders"))
 
 
+@pytest.mark.quick("nack with requeue", "nack")
 @pytest.mark.parametrize(("method", "kept", "dead"), SETTLEMENTS)
 async def test_settlement_affects_exactly_the_deliveries_that_it_names(core, peer, method, kept, dead):
     peer.send(method)
@@ -52,6 +53,7 @@ async def test_acknowledgements_in_one_read_spare_the_delivery_between_them(core
     assert await outcome(core, peer) == (b"2", b"")
 
 
+@pytest.mark.quick("lost connection")
 @pytest.mark.parametrize("end", ["rollback", "closed channel", "lost connection", "refused publish"])
 async def test_transaction_that_is_not_committed_settles_nothing(core, peer, end):
     await peer.call(Tx.Select())

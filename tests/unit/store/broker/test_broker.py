@@ -14,6 +14,7 @@ from support.store.hub import restart_quickly
 QUORUM = {"x-queue-type": "quorum"}
 
 
+@pytest.mark.quick("fanout-expected3")
 @pytest.mark.parametrize(
     ("kind", "expected"),
     [
@@ -116,6 +117,7 @@ async def test_table_has_its_last_flushed_values_after_a_power_loss(core, monkey
     assert core.broker.table.values == {"a": b"new", "c": b"old"}
 
 
+@pytest.mark.slow
 async def test_each_sender_of_a_shared_batch_gets_its_own_outcome(core):
     await core.declare("small", {"x-max-length": 1, "x-overflow": "reject-publish"})
     outcomes = {}

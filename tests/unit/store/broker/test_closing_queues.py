@@ -35,6 +35,7 @@ async def fill(core, name, content):
         await core.until(lambda: not core.hub.queue(name).live)
 
 
+@pytest.mark.quick("nothing", "damage", "dead letter", "unknown")
 @pytest.mark.parametrize("content", RETAINED_AFTER)
 async def test_data_of_a_durable_queue_is_erased_only_if_nobody_can_want_it(core, content):
     await core.declare("full", {"x-max-length": 0, "x-overflow": "reject-publish"})

@@ -143,6 +143,7 @@ async def test_data_of_a_running_queue_is_not_erased(core):
     await assert_kept(core)
 
 
+@pytest.mark.quick("change0")
 @pytest.mark.parametrize("change", [{"durable": False}, {"max_priority": 3}])
 async def test_stored_messages_are_not_cleared_for_a_queue_that_cannot_continue_from_them(core, change):
     await core.apply(queue("jobs"))

@@ -98,7 +98,7 @@ async def test_dead_letter_is_delayed_by_its_exchange(delayed):
     assert await delayed.contents("then") == [b"letter"]
 
 
-@pytest.mark.quick("0", "soon")
+@pytest.mark.quick("soon")
 @pytest.mark.parametrize("value", ["0", "-5", "soon", "true", "nan", "1e99"])
 async def test_unusable_delay_is_no_delay(delayed, value):
     await bind(delayed, "later", "then")
@@ -119,6 +119,7 @@ def owners(**weights):
     return [rings.owner(b"%d" % number) for number in range(2000)]
 
 
+@pytest.mark.slow
 def test_hash_follows_the_weights_and_moves_values_only_to_a_new_member():
     before = owners(a=1, b=3)
     assert Counter(before)["a"] == pytest.approx(500, rel=0.15)
@@ -150,6 +151,7 @@ async def test_hash_exchange_keeps_its_assignment_after_a_power_loss(core, argum
     assert set(map(core.broker.route, messages)) == {("b",)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("overflow", ["drop-head", "reject-publish"])
 async def test_size_limit_of_a_declared_queue_counts_bodies_also_after_a_restart(core, overflow):
     await core.declare("small", {"x-max-length-bytes": 50, "x-overflow": overflow})

@@ -44,6 +44,7 @@ async def kept(core, count, name=KEPT):
     return await set_aside(core, name)
 
 
+@pytest.mark.quick("{}", "{'ordering_key': 'header:key'}", "{'durable': False}")
 @pytest.mark.parametrize(
     "settings",
     [{}, RING, {"dead_letter_strategy": "at-most-once"}, {"ordering_key": "header:key"}, {"durable": False}],
@@ -100,6 +101,7 @@ async def test_target_with_a_ttl_discards_the_jobs(core):
     assert (await core.contents("jobs"), await core.contents("discard"), core.broker.set_aside.by_name) == ([], [], {})
 
 
+@pytest.mark.quick("{}-missing")
 @pytest.mark.parametrize("targets", [[], [queue("dead", **FULL)]], ids=["missing", "full"])
 @pytest.mark.parametrize("settings", [{}, RING], ids=str)
 async def test_waiting_letters_are_set_aside_when_their_target_is_removed(core, targets, settings):
@@ -125,6 +127,7 @@ async def test_rejected_letter_that_a_restart_finds_late_is_set_aside(core):
     assert await kept(core, 1) == [b"job"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("settings", [{}, RING | {"dead_letter_strategy": "at-most-once"}], ids=str)
 async def test_letters_that_circle_are_set_aside(core, settings):
     await core.apply(*(queue(name, ttl_ms=0, dead_letter_address=to, **settings) for name, to in ("ab", "ba")))
@@ -161,6 +164,7 @@ async def test_letter_that_circles_through_a_delay_stays_in_its_virtual_host_unl
     assert list(core.broker.set_aside.by_name) == ([] if declared else [f"shop::{KEPT}"])
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("exists", [False, True])
 async def test_job_outlasts_a_full_disk(core, exists):
     await core.close()
@@ -199,6 +203,7 @@ async def test_crash_leaves_a_job_in_exactly_one_queue(core):
     assert await core.disk.outcomes(b"job", **uids) == {("jobs",), (KEPT,)}
 
 
+@pytest.mark.quick("shop::-amq.topic-dead")
 @pytest.mark.parametrize(
     ("host", "exchange", "key"),
     [

@@ -60,6 +60,7 @@ def resource(**spec):
     return queue_spec(read_object(storequeue("orders", **spec)).resource)
 
 
+@pytest.mark.slow
 @given(valid_arguments(), st.sampled_from(["/", "eu"]))
 @example({"x-queue-type": "quorum", "x-max-length": 0, "x-max-length-bytes": 500, "x-requeue-delay": 5}, "/")
 @example({"x-overflow": "reject-publish-dlx"}, "/")

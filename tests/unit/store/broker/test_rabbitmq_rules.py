@@ -37,6 +37,7 @@ async def receive(core, count):
     return b"".join(await RecordingConsumer(core.hub, "jobs").bodies(count)).decode()
 
 
+@pytest.mark.quick("False-abABCDE-ABaCDbE", "True-ABCDab-ABCDab")
 @pytest.mark.parametrize(("published", "expected"), [("abABCDE", "ABaCDbE"), ("ABCDab", "ABCDab")])
 @pytest.mark.parametrize("pages_out", [False, True])
 async def test_quorum_queue_gives_every_third_turn_to_an_older_normal_message(core, published, expected, pages_out):
@@ -55,6 +56,7 @@ async def test_length_limit_drops_the_message_that_would_be_delivered_next(core,
     assert await receive(core, 2) == "ab"
 
 
+@pytest.mark.slow
 async def test_quorum_queue_drops_the_same_message_when_it_is_paged_out(core):
     await core.declare("jobs", QUORUM | {"x-max-length": 2})
     await publish(core, "ab")
@@ -81,6 +83,7 @@ async def declare_before_upgrade(core, arguments):
     await core.restart(clean=True)
 
 
+@pytest.mark.quick("arguments0")
 @pytest.mark.parametrize("arguments", [QUORUM, {"x-max-priority": 9}])
 async def test_queue_of_an_earlier_release_still_drops_its_lowest_priority(core, arguments):
     await declare_before_upgrade(core, arguments | {"x-max-length": 2})
@@ -94,6 +97,7 @@ async def test_queue_of_an_earlier_release_without_room_still_serves_a_waiting_c
     assert await core.publish("jobs", b"job", exchange="") == [CONFIRMED]
 
 
+@pytest.mark.slow
 async def test_exchange_that_is_not_durable_outlasts_a_crash_if_it_leads_to_a_durable_queue(core):
     session = core.session()
     for name in ("outer", "inner", "unused"):

@@ -67,6 +67,7 @@ async def test_reconnect_is_deduplicated_against_its_pending_request(core):
     assert await new.outcomes(2) == [DUPLICATE, CONFIRMED]
 
 
+@pytest.mark.quick("till")
 @pytest.mark.parametrize("name", ["", "till"])
 async def test_large_request_does_not_overtake_a_pending_one(core, name):
     source = publisher(core, name)

@@ -38,6 +38,7 @@ async def consume_and_fail(peer, count, **options):
     return received
 
 
+@pytest.mark.quick("arguments0-XabX")
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [
@@ -77,6 +78,7 @@ async def test_exclusive_consumers_that_end_keep_the_order(core):
     assert await peer.bodies("jobs") == [b"X", b"a", b"b"]
 
 
+@pytest.mark.quick("no request")
 @pytest.mark.parametrize(
     ("options", "second"),
     [({"backoff": False}, b"X"), ({"exclusive": True}, b"X"), ({}, b"a")],
@@ -115,6 +117,7 @@ async def test_purge_removes_a_message_at_the_back(core):
     assert (await peer.call(Queue.Purge(0, "jobs"))).message_count == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["memory", "ordering key", "gRPC Get"])
 async def test_message_leaves_the_back_if_no_deliveries_would_bring_its_turn(core, cause):
     await requeue_first(await start(core, UNLIMITED))
@@ -129,6 +132,7 @@ async def test_message_leaves_the_back_if_no_deliveries_would_bring_its_turn(cor
     assert queue.live.core.back.count == 0
 
 
+@pytest.mark.quick("limit1")
 @pytest.mark.parametrize("limit", [{"x-max-length": 3}, {"x-max-length-bytes": 3}])
 async def test_message_at_the_back_keeps_its_place_in_a_queue_that_refuses_publishers(core, limit):
     peer = await start(core, UNLIMITED | limit | {"x-overflow": "reject-publish"})
@@ -139,6 +143,7 @@ async def test_message_at_the_back_keeps_its_place_in_a_queue_that_refuses_publi
     assert await peer.bodies("jobs") == [b"d", b"e", b"f"]
 
 
+@pytest.mark.quick("True-limit1")
 @pytest.mark.parametrize("limit", [{"x-max-length": 3}, {"x-max-length-bytes": 3}])
 @pytest.mark.parametrize("is_requeued_first", [True, False])
 async def test_message_at_the_back_is_dropped_first_at_the_length_limit(core, limit, is_requeued_first):

@@ -52,6 +52,7 @@ async def test_letters_without_a_target_do_not_count_against_their_queue(core):
     assert [each.reason for each in core.broker.set_aside.degradations()] == ["DeadLettersSetAside"]
 
 
+@pytest.mark.slow
 async def test_later_subscriber_gets_letters_only_when_they_are_resent(core):
     await core.declare("jobs", TO_FANOUT)
     await reject(core, *BODIES)
@@ -124,6 +125,7 @@ async def test_resend_keeps_letters_that_would_cycle(core):
     assert (await resend(core), await set_aside(core)) == (0, BODIES)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_full_target", [False, True])
 async def test_oldest_letters_give_way_when_space_runs_out(core, has_full_target):
     await core.declare("jobs", TO_FANOUT)
@@ -258,6 +260,7 @@ async def test_waiting_letters_outlast_a_restart_without_their_target(core, sett
     assert (await resend(core, name=KEPT), await core.contents("dead")) == (len(BODIES), BODIES)
 
 
+@pytest.mark.slow
 async def test_oldest_waiting_letters_give_way_to_new_messages_and_are_set_aside(core):
     source = queue("jobs", dead_letter_address="dead", max_length=len(BODIES))
     await core.apply(source)
@@ -271,6 +274,7 @@ async def test_oldest_waiting_letters_give_way_to_new_messages_and_are_set_aside
     assert (await core.contents("dead"), await core.contents("jobs")) == (BODIES[2:] + BODIES[:2], [b"a", b"b"])
 
 
+@pytest.mark.quick("limit1")
 @pytest.mark.parametrize("limit", [{"max_length": 3}, {"max_bytes": 3500}])
 async def test_overflow_without_a_target_keeps_a_storequeue_at_its_limit(core, limit):
     await core.apply(queue("jobs", dead_letter_address="dead", **limit))
@@ -304,6 +308,7 @@ async def test_record_is_that_of_a_durable_declared_queue(core):
     assert arguments.declared_spec(saved_declaration(record), record["id"]).durable
 
 
+@pytest.mark.slow
 async def test_letters_that_are_missing_at_a_start_are_reported(core):
     await core.declare("jobs", TO_FANOUT)
     await reject(core, b"letter")

@@ -84,6 +84,7 @@ async def test_reattached_copy_loses_an_invalid_argument_that_an_earlier_release
         assert (queue.declaration.arguments, queue.process.inspect().messages) == ("", 1)
 
 
+@pytest.mark.slow
 async def test_limit_erases_the_oldest_copies_of_the_virtual_host_with_the_most(store):
     async with store.running():
         await store.fill_and_delete("shop::mistake", "job1", "job2", "job3", "job4")
@@ -92,6 +93,7 @@ async def test_limit_erases_the_oldest_copies_of_the_virtual_host_with_the_most(
         assert len(store.stored()) == 3
 
 
+@pytest.mark.slow
 async def test_limit_counts_each_priority_level(store):
     async with store.running():
         await store.fill_and_delete("one", "two")
@@ -99,6 +101,7 @@ async def test_limit_counts_each_priority_level(store):
         assert store.copies() == ["two", "ranked"]
 
 
+@pytest.mark.slow
 async def test_start_opens_no_copy_and_each_can_be_reattached_or_purged(store, monkeypatch):
     async with store.running():
         await store.fill_and_delete("mistake", "junk")
@@ -118,6 +121,7 @@ async def test_start_opens_no_copy_and_each_can_be_reattached_or_purged(store, m
         assert (store.copies(), len(store.stored())) == ([], 1)
 
 
+@pytest.mark.quick("occupied")
 @pytest.mark.parametrize("target", ["mistake", "occupied"])
 async def test_record_that_outlives_a_reattachment_does_not_erase_the_data(store, target):
     async with store.running():
@@ -150,6 +154,7 @@ async def test_retention_counts_uptime_and_its_end_is_no_degradation(store):
         assert store.service.degradations() == []
 
 
+@pytest.mark.slow
 async def test_copies_of_an_earlier_release_are_kept_beyond_the_limit(store, monkeypatch):
     earlier = ["old1", "old2", "old3", "old4"]
     async with store.running():

@@ -19,6 +19,7 @@ async def jobs(request):
     await harness.close()
 
 
+@pytest.mark.quick("jobs5-start5-bad")
 @pytest.mark.parametrize(
     ("jobs", "start", "following"),
     [

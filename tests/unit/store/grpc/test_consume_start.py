@@ -88,6 +88,7 @@ async def test_invalid_or_foreign_reply_queue_is_refused(store, changes, error):
             await read(replies)
 
 
+@pytest.mark.quick("spec3-2")
 @pytest.mark.parametrize(
     ("spec", "mode"),
     [

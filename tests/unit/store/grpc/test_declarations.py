@@ -10,6 +10,7 @@ async def is_durable(store, **fields):
     return (await store.call("DeclareQueue", queue={"name": "jobs", **fields})).status.durable
 
 
+@pytest.mark.quick("fields1-False")
 @pytest.mark.parametrize(
     ("fields", "expected"), [({}, True), ({"durable": False}, False), ({"auto_delete": True}, False)]
 )

@@ -167,6 +167,7 @@ async def test_too_many_held_keys_hold_only_their_whole_queue(store, monkeypatch
     assert len(await store.bodies("large")) == 8
 
 
+@pytest.mark.quick("opening1-fields1-send at most", "opening2-fields2-omit one")
 @pytest.mark.parametrize(
     ("opening", "fields", "problem"),
     [

@@ -126,6 +126,7 @@ async def test_a_queue_that_drops_its_oldest_messages_refuses_moved_ones_instead
         assert await store.bodies("ring") == [b"one", b"two"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("header_sizes", [(900, 900, 900, 0, 0, 0), (0, 0, 0, 900, 900, 900), (0, 900, 0, 900, 0, 900)])
 async def test_a_size_limit_takes_exactly_the_moved_bodies_that_fit_whatever_their_headers(tmp_path, header_sizes):
     async with SocketlessStore(tmp_path).running() as store:

@@ -30,6 +30,7 @@ async def create(store, name):
     await store.call("Bind", binding={"exchange": name, "destination": name})
 
 
+@pytest.mark.quick("bindings-exchange")
 @pytest.mark.parametrize(("field", "key"), [("queues", "name"), ("exchanges", "name"), ("bindings", "exchange")])
 async def test_entries_that_stay_are_listed_once_while_others_come_and_go(store, field, key):
     listed = []
@@ -47,6 +48,7 @@ async def test_entries_that_stay_are_listed_once_while_others_come_and_go(store,
     assert [name for name in listed if len(name) == 1] == NAMES
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("field", ["connections", "sessions"])
 async def test_clients_are_paged_by_age(store, field):
     users = ["second", "first", "third"]
@@ -62,6 +64,7 @@ async def test_clients_are_paged_by_age(store, field):
     assert [each.user for page in (first, second) for each in getattr(page, field)] == users
 
 
+@pytest.mark.slow
 async def test_client_without_tokens_gets_all_queues_and_pages_the_rest_by_offset(store, monkeypatch):
     monkeypatch.setattr(paging, "MAX_PAGE_SIZE", 3)
     assert set(NAMES) <= {each.name for each in (await store.call("ListQueues")).queues}
@@ -71,6 +74,7 @@ async def test_client_without_tokens_gets_all_queues_and_pages_the_rest_by_offse
     assert (second.next_offset, second.next_page_token) == (0, "")
 
 
+@pytest.mark.quick('["ListQueuesRequest", "", 1]')
 @pytest.mark.parametrize(
     "content", [b"", b"\xff", b"7", b'["ListBindingsRequest", ""]', b'["ListQueuesRequest", "", 1]']
 )
@@ -96,6 +100,7 @@ async def test_page_that_is_cut_by_size_continues_after_its_last_entry():
     assert [[each.name for each in page.entries] for page in (first, second)] == [["a", "b"], ["c"]]
 
 
+@pytest.mark.quick("bindings-exchange")
 @pytest.mark.parametrize(("field", "key"), [("exchanges", "name"), ("bindings", "exchange")])
 async def test_listing_pauses_for_other_tasks_and_leaves_out_what_they_remove(store, monkeypatch, field, key):
     monkeypatch.setattr(turns.Turn, "is_over", lambda _: True)

@@ -59,6 +59,7 @@ async def test_name_can_be_acquired_only_once_its_stream_has_ended(store):
     await acquire(store, "b")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("owner", ["a", ""])
 async def test_reconnect_replaces_its_own_stream(store, owner):
     dead = Stream(store, owner=owner)
@@ -84,6 +85,7 @@ async def test_dead_stream_that_is_read_late_does_not_replace_its_reconnect(stor
     await reconnect.close()
 
 
+@pytest.mark.quick("-1")
 @pytest.mark.parametrize(("owner", "number"), [("", 1), ("", 5), ("a", 5)])
 async def test_second_replica_without_an_owner_is_refused(store, owner, number):
     first = Stream(store, owner=owner)
@@ -93,6 +95,7 @@ async def test_second_replica_without_an_owner_is_refused(store, owner, number):
     await first.close()
 
 
+@pytest.mark.quick("b")
 @pytest.mark.parametrize("successor", ["b", ""])
 async def test_replaced_owner_cannot_return_after_a_restart(stopped, successor):
     async with stopped.running():
@@ -131,6 +134,7 @@ async def run(store, owner, *bodies, first=1, address="invoices"):
     return [each.outcome async for response in responses for each in response.confirms for _ in range(each.count)]
 
 
+@pytest.mark.slow
 async def test_reused_number_is_refused_after_a_restart(stopped):
     async with stopped.running():
         await run(stopped, "a", b"1", b"2")
@@ -209,6 +213,7 @@ async def test_last_comparison_decides_where_checksums_were_dropped(store, monke
     assert set(await run(store, "c", *bodies)) == {DUPLICATE}
 
 
+@pytest.mark.quick("aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-billing")
 @pytest.mark.parametrize(("owner", "publisher"), [("a" * 65, "billing"), ("", "billing"), ("a", "")])
 async def test_invalid_owner_is_refused(store, owner, publisher):
     with pytest.raises(InvalidArgumentError):

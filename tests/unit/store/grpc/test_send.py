@@ -108,6 +108,7 @@ async def test_number_that_only_one_of_two_queues_has_seen_is_not_confirmed(stor
     assert await outcomes(store, job(2), publisher="till", first=1) == [REFUSED]
 
 
+@pytest.mark.slow
 async def test_order_of_the_encoded_headers_makes_no_other_message(store):
     parts = [pb.Message(address="jobs", headers={name: "x"}).SerializeToString() for name in "ab"]
     for content, outcome in ((parts[0] + parts[1], CONFIRMED), (parts[1] + parts[0], DUPLICATE)):
@@ -121,6 +122,7 @@ async def test_delayed_message_is_compared_like_any_other(store):
         assert await outcomes(store, message, publisher="till", first=1) == [outcome]
 
 
+@pytest.mark.quick("first1-second1-4", "first3-second3-3")
 @pytest.mark.parametrize(
     ("first", "second", "outcome"),
     [

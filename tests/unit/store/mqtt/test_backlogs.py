@@ -62,6 +62,7 @@ async def test_sessions_with_overlapping_filters_get_their_newest_messages_once_
     assert (log.size_bytes, log.index_bytes, log.entry_bytes(), log.in_flight) == (0, 0, 0, 0)
 
 
+@pytest.mark.slow
 async def test_broadcasts_are_read_back_from_disk_and_need_no_memory_per_session(core):
     shares = replace(core.broker.shares, deliveries=0)
     core.broker.memory.shares = lambda: shares
@@ -199,6 +200,7 @@ async def test_nothing_is_delivered_until_the_primary_knows_that_it_leads(core):
     assert await peer.payloads(1) == [b"x"]
 
 
+@pytest.mark.quick("True-1-2")
 @pytest.mark.parametrize(
     ("clean", "qos", "outcome"),
     [(True, 1, pb.OUTCOME_UNROUTED), (False, 0, pb.OUTCOME_UNROUTED), (False, 1, pb.OUTCOME_CONFIRMED)],
@@ -224,6 +226,7 @@ async def leave_group(core, member):
     core.mqtt.routes.groups.limits.update()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("limit", [{"max_session_messages": 10}, {"max_session_bytes": 1000}])
 async def test_nearly_full_group_has_room_for_what_arrives_during_a_reconnect(core, limit):
     configure(core, **limit)

@@ -19,6 +19,7 @@ async def publish(core, body, hours, address="commands"):
     await core.publish(address, body, exchange="amq.topic", ttl_ms=hours * HOUR_MS)
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("restarts", [False, True])
 async def test_expired_qos_1_message_is_not_repeated(core, pass_two_hours, restarts):
     device = await subscriber(core, pattern="commands")

@@ -20,6 +20,7 @@ TRIM = BacklogOverflow.TRIM_OFFLINE
 BLOCK = BacklogOverflow.BLOCK_PUBLISHERS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("resource", ["disk", "memory"])
 async def test_largest_offline_backlog_is_trimmed_so_that_live_traffic_continues(core, resource):
     configure(core, backlog_overflow=TRIM)
@@ -74,6 +75,7 @@ async def test_default_drops_nothing_and_names_the_setting(core):
     assert await (await connect(core)).payloads(20) == bodies(20)
 
 
+@pytest.mark.slow
 async def test_retained_messages_may_take_the_free_memory_and_return_it(core):
     peer = await connect(core)
     leave_memory(core, 20_000)
@@ -91,6 +93,7 @@ def session_of(core, name):
     return session
 
 
+@pytest.mark.quick("restarts0")
 @pytest.mark.parametrize("restarts", [[True], [False], [False, True]])
 async def test_restart_trims_a_connected_client_only_after_the_grace_period(core, restarts):
     (await subscriber(core, name="slow", pattern="camera")).transport.protocol.pause_writing()

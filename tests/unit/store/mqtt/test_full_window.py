@@ -58,6 +58,7 @@ async def test_order_is_kept_while_the_window_has_room(core, sender):
     await expect(worker, "A1", "b1", "A2", "c1")
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("cached", [True, False])
 async def test_topics_of_a_restored_backlog_are_read_from_disk(core, sender, monkeypatch, cached):
     monkeypatch.setattr(overtaking, "NAMING_BATCH", 2)
@@ -119,6 +120,7 @@ async def test_new_subscription_gets_its_retained_qos_0_message(core, sender):
     await expect(worker, "b1")
 
 
+@pytest.mark.slow
 async def test_shared_subscription_gets_qos_0_while_the_window_is_full(core, sender):
     worker = await subscriber(core, pattern="t/a")
     await worker.subscribe(1, "$share/g/t/b")

@@ -60,6 +60,7 @@ async def test_change_of_a_user_publishes_no_will_of_a_client_that_returns(core)
     assert await core.contents("orders") == [b"back"]
 
 
+@pytest.mark.slow
 async def test_will_that_waited_through_two_restarts_leaves_a_newer_retained_value(core):
     await connect(core, "old", will=b"offline", retain=True)
     await core.restart(clean=False)

@@ -16,6 +16,7 @@ from unit.store.mqtt.peers import QOS_1, configure, connect, subscriber
 load = mqtt_loading.load
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("clean", [True, False])
 async def test_loaded_messages_survive_a_restart_and_reach_only_their_session(core, load, clean):
     (await subscriber(core, name="other")).send(DISCONNECT)

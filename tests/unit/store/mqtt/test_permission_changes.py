@@ -33,6 +33,7 @@ async def test_new_permissions_do_not_copy_the_backlog_for_each_session(core, us
     assert core.mqtt.sessions.dispatcher.log.feed_bytes.total() == 0
 
 
+@pytest.mark.quick("mistake2")
 @pytest.mark.parametrize("mistake", [[], ["typo/{clientId}"], ["#"]])
 async def test_starts_with_a_missing_or_wrong_user_leave_the_backlogs_unchanged(core, users, mistake):
     users.append(user("to/{clientId}"))
@@ -49,6 +50,7 @@ async def test_starts_with_a_missing_or_wrong_user_leave_the_backlogs_unchanged(
     assert await (await connect(core, "a")).payloads(2) == [b"own", b"later"]
 
 
+@pytest.mark.quick("restriction0")
 @pytest.mark.parametrize("restriction", [{"deny": ["plant/secret"]}, {"read": "open$"}])
 async def test_denied_messages_neither_displace_nor_accompany_permitted_ones(core, users, restriction):
     configure(core, max_session_messages=1)

@@ -77,6 +77,7 @@ async def assert_nothing_is_left(core):
     assert core.broker.mqtt_log.process.live.core.backing.unacked_octets == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clean", [True, False])
 async def test_start_reads_no_recorded_message(core, clean):
     for name, pattern in ("a", "a"), ("all", "#"):
@@ -90,6 +91,7 @@ async def test_start_reads_no_recorded_message(core, clean):
     await assert_nothing_is_left(core)
 
 
+@pytest.mark.slow
 async def test_log_without_records_is_read_once(core):
     (await subscriber(core, pattern="a")).send(DISCONNECT)
     await core.publish("a", *BODIES)
@@ -123,6 +125,7 @@ async def test_retained_message_between_recorded_ones_keeps_its_place_and_its_to
     assert await (await subscriber(core, name="new", pattern="a")).payloads(1) == [b"state"]
 
 
+@pytest.mark.slow
 async def test_unacknowledged_messages_are_repeated_once_whether_or_not_a_record_lists_them(core):
     (await subscriber(core, name="offline", pattern="a")).send(DISCONNECT)
     peer = await subscriber(core, pattern="#")
@@ -155,6 +158,7 @@ async def test_session_that_excludes_its_own_messages_gets_none_from_the_record_
     await assert_receives(core, "viewer", [b"before the option", b"own", b"foreign"])
 
 
+@pytest.mark.slow
 async def test_recorded_backlog_outlasts_the_permission_that_admitted_it(core, users):  # noqa: F811
     users.append(user("old/#"))
     for name in "ab":

@@ -11,6 +11,9 @@ from support.store.mqtt_limits import Device, bind_small_queue
 from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, configure, connect, subscriber
 
 
+@pytest.mark.quick(
+    "forbidden-50-64", "a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/a/-52-80"
+)
 @pytest.mark.parametrize(("head", "reply"), [(QOS_1, PUBACK), (QOS_2, PUBREC)])
 @pytest.mark.parametrize("topic", ["forbidden", "a/" * 40])
 async def test_unacceptable_message_is_acknowledged_dropped_and_counted(core, head, reply, topic):
@@ -61,6 +64,7 @@ async def test_message_that_can_never_fit_one_queue_reaches_the_others(core):
     assert await core.contents("orders") == [bytes(50)]
 
 
+@pytest.mark.quick("reject-publish-50", "reject-publish-dlx-52")
 @pytest.mark.parametrize("head", [QOS_1, QOS_2])
 @pytest.mark.parametrize("overflow", ["reject-publish", "reject-publish-dlx"])
 async def test_resends_to_a_full_queue_do_not_multiply_in_others(core, head, overflow):
@@ -85,6 +89,7 @@ async def test_client_cannot_publish_presence_events(core):
     assert peer.client.refusals == ["ACCESS_DENIED"]
 
 
+@pytest.mark.quick("forbidden-52-80")
 @pytest.mark.parametrize(("head", "reply"), [(QOS_1, PUBACK), (QOS_2, PUBREC)])
 @pytest.mark.parametrize("topic", ["forbidden", "a/#"])
 async def test_unacceptable_message_is_kept_and_acknowledged_in_its_turn(core, head, reply, topic):
@@ -101,6 +106,7 @@ async def test_unacceptable_message_is_kept_and_acknowledged_in_its_turn(core, h
     )
 
 
+@pytest.mark.slow
 async def test_kept_messages_of_the_largest_sender_give_way_first(core):
     for name, bodies in ("oven", [b"hot"]), ("camera", [b"1", b"2", b"3"]):
         peer = await connect(core, name, user=Device())

@@ -49,7 +49,7 @@ def spread(rng, hosts):
     return Counter({host: int(total * weight / sum(weights)) for host, weight in zip(hosts, weights, strict=True)})
 
 
-@pytest.mark.quick("abc")
+@pytest.mark.slow
 @pytest.mark.parametrize("hosts", ["a", "ab", "abc", "abcdefgh"])
 def test_largest_backlogs_of_the_release_are_not_trimmed(hosts):
     rng = random.Random(hosts)

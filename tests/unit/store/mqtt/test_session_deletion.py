@@ -39,6 +39,7 @@ async def fleet(core):
     return remaining(core)
 
 
+@pytest.mark.quick("*-86400-deleted1", "viewer-0-deleted2")
 @pytest.mark.parametrize(
     ("pattern", "seconds", "deleted"),
     [("viewer-*", 0, {"viewer-old", "viewer-new"}), ("*", DAY, {"viewer-old", "oven-old"}), ("viewer", 0, set())],
@@ -61,6 +62,7 @@ async def test_sessions_of_other_users_are_spared(core, fleet):
     assert remaining(core) == fleet
 
 
+@pytest.mark.quick("arguments0", "arguments2")
 @pytest.mark.parametrize("arguments", [{"pattern": ""}, {"seconds": -1}, {"client_id": "oven-old"}])
 async def test_invalid_selection_is_refused(core, arguments):
     with pytest.raises(InvalidArgumentError):

@@ -12,6 +12,7 @@ from support.store.hub import restart_quickly
 from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, connect, limited_subscriber, subscriber
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("clean", [True, False])
 async def test_offline_session_gets_its_messages_in_order_after_a_restart(core, clean):
     await core.publish("orders", b"too early")
@@ -58,6 +59,7 @@ async def test_clean_start_ends_the_old_connection_and_removes_its_records(core)
     assert core.broker.mqtt_state.values == {}
 
 
+@pytest.mark.slow
 async def test_qos_2_delivery_resumes_at_each_step_after_a_power_loss(core):
     peer = await subscriber(core, qos=2)
     await core.publish("orders", b"x")
@@ -82,6 +84,7 @@ async def test_qos_2_identifier_names_one_message_until_its_release(core):
     assert await core.contents("orders") == [b"x", b"x"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("step", ["publish", "_finish"])
 async def test_interrupted_qos_2_message_is_stored_exactly_once(core, monkeypatch, step):
     peer = await connect(core)
@@ -95,12 +98,14 @@ async def test_interrupted_qos_2_message_is_stored_exactly_once(core, monkeypatc
     assert await core.contents("orders") == [b"x"]
 
 
+@pytest.mark.slow
 async def test_reused_identifier_with_another_payload_is_a_new_message(core):
     for payload in (b"1", b"2"):
         await (await connect(core)).publish(QOS_2, payload)
     assert await core.contents("orders") == [b"1", b"2"]
 
 
+@pytest.mark.quick("-live")
 @pytest.mark.parametrize(("last", "expected"), [(b"new", b"new"), (b"", b"live")])
 async def test_last_change_of_a_retained_message_survives_a_power_loss(core, last, expected):
     peer = await connect(core)
@@ -140,6 +145,7 @@ async def test_consecutive_messages_on_one_topic_are_stored_whatever_their_size(
     assert await core.contents("orders") == payloads
 
 
+@pytest.mark.quick("2-112")
 @pytest.mark.parametrize(("qos", "answer"), [(1, packets.PUBREC), (2, packets.PUBACK), (2, packets.PUBCOMP)])
 async def test_answer_of_the_wrong_kind_does_not_acknowledge_a_delivery(core, qos, answer):
     device = await subscriber(core, qos)
@@ -162,6 +168,7 @@ async def test_assigned_message_survives_a_connection_that_ends_before_it_is_sen
     assert not +core.mqtt.context.drops
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("qos", [0, 1, 2])
 async def test_oversized_message_is_counted_and_removed_and_the_next_one_is_delivered(core, qos):
     device, sender = await limited_subscriber(core, qos), await connect(core, "sender")

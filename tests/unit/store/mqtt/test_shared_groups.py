@@ -12,6 +12,7 @@ from unit.store.mqtt.peers import configure, connect, limited_subscriber, subscr
 JOBS = [b"%d" % number for number in range(6)]
 
 
+@pytest.mark.slow
 async def test_returning_workers_each_take_one_window_of_the_backlog(core):
     configure(core, max_inflight_messages=2)
     for name in "abc":

@@ -39,6 +39,7 @@ async def left_for_the_group(core, member):
     return received
 
 
+@pytest.mark.quick("PUBREC-False")
 @pytest.mark.parametrize("unsubscribed", [False, True])
 @pytest.mark.parametrize("answer", [PUBACK, PUBREC, None], ids=["PUBACK", "PUBREC", "none"])
 async def test_only_puback_removes_a_sent_message(core, answer, unsubscribed):
@@ -59,6 +60,7 @@ async def test_member_with_qos_0_removes_a_message_by_receiving_it(core):
     assert await left_for_the_group(core, member) == []
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("unsubscribed", [False, True])
 async def test_message_that_waits_for_the_window_of_a_leaving_member_goes_to_another(core, monkeypatch, unsubscribed):
     monkeypatch.setattr(delivering, "MAX_WINDOW", 1)

@@ -103,6 +103,7 @@ async def test_value_that_is_replaced_before_its_turn_arrives_once_in_its_new_fo
     await assert_receives(peer, [*VALUES[:5], *VALUES[6:], b"new"])
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("restarts", [False, True])
 async def test_returning_client_gets_the_rest_with_a_replacement_that_had_qos_0(core, sender, restarts):
     configure(core, max_inflight_messages=2)

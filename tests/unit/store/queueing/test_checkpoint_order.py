@@ -8,6 +8,7 @@ from support.store.hub import CONFIRMED, DUPLICATE, HubHarness, RecordingPublish
 BODIES = [letter * 5000 for letter in (b"a", b"b")]
 
 
+@pytest.mark.quick("True-1", "False-0")
 @pytest.mark.parametrize("max_priority", [0, 1])
 @pytest.mark.parametrize("crash_at_once", [True, False])
 async def test_a_crash_after_a_checkpoint_loses_nothing(monkeypatch, max_priority, crash_at_once):

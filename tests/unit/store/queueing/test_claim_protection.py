@@ -23,6 +23,7 @@ async def queues():
     await queues.close()
 
 
+@pytest.mark.quick("specs4-own4-kept4-3")
 @pytest.mark.parametrize(
     ("specs", "own", "kept", "last_outcome"),
     [
@@ -52,6 +53,7 @@ async def test_new_policy_trims_a_claimed_queue_only_after_its_release(queues):
     await queues.until(lambda: queues.status("q").ready == 1)
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("restart", [False, True])
 async def test_inherited_ttl_spares_messages_from_before_and_after_the_claim(queues, restart):
     await queues.open(governed({"ttl": "5s"}))

@@ -76,6 +76,7 @@ async def recreate(reader):
     reader.token = (await Reader(queues).start()).token
 
 
+@pytest.mark.quick("False-superseded", "False-released", "False-queue recreated")
 @pytest.mark.parametrize(
     ("event", "calls", "reason"),
     [

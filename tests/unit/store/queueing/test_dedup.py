@@ -69,6 +69,7 @@ def test_the_least_recent_publisher_is_forgotten_with_its_gaps(monkeypatch):
     assert not any(name.endswith(b"b") for name in marks.values())
 
 
+@pytest.mark.quick("2-4", "8-4")
 @pytest.mark.parametrize("remembered", [4, 2048])
 @pytest.mark.parametrize("seed", range(10))
 def test_unordered_numbers_are_duplicates_only_if_they_were_stored(monkeypatch, seed, remembered):
@@ -88,6 +89,7 @@ def test_unordered_numbers_are_duplicates_only_if_they_were_stored(monkeypatch, 
         stored.update(taken)
 
 
+@pytest.mark.quick("True-2")
 @pytest.mark.parametrize(("ordered", "max_marks"), [(True, 2), (False, 2600)])
 def test_sparse_numbers_leave_a_bounded_number_of_marks(ordered, max_marks):
     marks = QueueMarks()

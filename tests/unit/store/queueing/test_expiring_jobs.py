@@ -21,6 +21,7 @@ async def test_job_is_lost_and_then_moves_at_half_of_its_remaining_time(fleet, s
     assert other.names == "a1"
 
 
+@pytest.mark.quick("1.2")
 @pytest.mark.parametrize("remaining", [-0.5, 0.5, 1.2])
 async def test_worker_that_reconnects_at_once_never_loses_a_job(fleet, remaining):
     worker = await fleet.begin("a1", ttl_ms=5000)

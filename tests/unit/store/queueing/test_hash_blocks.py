@@ -20,6 +20,7 @@ def nearest_name(members, value):
     return min(distances)[1]
 
 
+@pytest.mark.quick("weights1-1", "weights2-2048")
 @pytest.mark.parametrize("block", [1, 5, consistent_hash.MAX_BLOCK_POINTS])
 @pytest.mark.parametrize("weights", [[1], [4, 5, 6, 7], [1, 2, 10, 15, 16, 999]])
 def test_owner_is_the_member_with_the_least_weighted_distance(block, weights, monkeypatch):

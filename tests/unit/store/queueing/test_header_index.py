@@ -51,6 +51,7 @@ def passes(binding, message, *, as_text):
     )
 
 
+@pytest.mark.quick("9", "25")
 @pytest.mark.parametrize("seed", range(30))
 def test_matches_equal_those_of_a_scan(seed):
     source = random.Random(seed)
@@ -85,6 +86,7 @@ def test_matches_equal_those_of_a_scan(seed):
     assert index._root.children == index._root.ends == index._order == {}
 
 
+@pytest.mark.quick("names")
 @pytest.mark.parametrize("shape", SHAPES)
 def test_work_does_not_grow_with_the_bindings_that_do_not_match(shape):
     def lines_run(size):
@@ -108,6 +110,7 @@ def test_work_does_not_grow_with_the_bindings_that_do_not_match(shape):
     assert lines_run(1000) == lines_run(10)
 
 
+@pytest.mark.quick("1-any")
 @pytest.mark.parametrize("mode", ["all", "any"])
 @pytest.mark.parametrize("conditions", [1, 2, 50])
 def test_memory_budget_covers_the_index(mode, conditions):

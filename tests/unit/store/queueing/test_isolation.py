@@ -34,6 +34,7 @@ async def finish(fleet, worker, names):
         await fleet.run()
 
 
+@pytest.mark.quick("{'ordering_key': ''}-1")
 @pytest.mark.parametrize("limit", [1, 3])
 @pytest.mark.parametrize(
     "spec",
@@ -129,6 +130,7 @@ async def test_suspect_stays_alone_across_a_reconnect(fleet):
     assert running(worker) == "a1"
 
 
+@pytest.mark.slow
 async def test_job_that_kills_slowly_is_found_by_longer_isolations(fleet):
     worker = await fleet.begin("x1 a1", delivery_limit=1)
     for expected in ("x1 a1", "x1 a1", "x1"):
@@ -170,6 +172,7 @@ async def with_timeout(fleet, names, **spec):
     return await fleet.add(2, ends_late_jobs=True)
 
 
+@pytest.mark.slow
 async def test_worker_that_reports_a_late_job_keeps_its_others(fleet):
     worker = await with_timeout(fleet, "x1 a1", delivery_limit=1)
     await fleet.run(100 + REPORT_SECONDS - 1)
@@ -182,6 +185,7 @@ async def test_worker_that_reports_a_late_job_keeps_its_others(fleet):
     assert (counters(fleet).timed_out, counters(fleet).delivery_limited, counters(fleet).acked) == (1, 1, 1)
 
 
+@pytest.mark.slow
 async def test_worker_that_never_reports_counts_as_dead_and_its_queue_as_stalled(fleet):
     blocked = await with_timeout(fleet, "x1 a1", delivery_limit=1)
     await fleet.run(100 + REPORT_SECONDS)
@@ -212,6 +216,7 @@ async def test_queue_is_not_stalled_after_its_worker_has_stopped_normally(fleet)
     assert not fleet.status("jobs").stall
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("hangs", [False, True])
 async def test_timeout_starts_again_for_a_consumer_that_the_isolation_has_held_up(fleet, hangs):
     await fleet.open(jobs(delivery_limit=1, ordering_key="", ack_timeout_ms=5000))
@@ -229,6 +234,7 @@ async def test_timeout_starts_again_for_a_consumer_that_the_isolation_has_held_u
     assert (counters(fleet).timed_out, counters(fleet).delivery_limited) == (hangs, hangs)
 
 
+@pytest.mark.quick("1-death")
 @pytest.mark.parametrize("cause", ["death", "timeout"])
 @pytest.mark.parametrize("delay", [None, 1])
 async def test_interrupted_first_delivery_uses_no_attempt(fleet, cause, delay):

@@ -44,6 +44,7 @@ async def fail(fleet, worker, *texts):
     await fleet.run()
 
 
+@pytest.mark.quick("restart-{}", "restart-{'max_priority': 2}")
 @pytest.mark.parametrize("spec", [{}, {"max_priority": 2}, {"ordering_key": "address"}], ids=str)
 @pytest.mark.parametrize("how", ["restart", "crash"])
 async def test_error_survives_a_restart_and_reaches_the_dead_letter(fleet, how, spec):
@@ -76,6 +77,7 @@ async def test_expired_message_has_the_error_of_its_last_attempt(fleet):
     assert await letters(fleet, 1) == [("no card", "first")]
 
 
+@pytest.mark.slow
 async def test_waiting_dead_letter_keeps_its_error_through_a_crash(fleet):
     worker = await fleet.begin("a1", dead_letter_address="failed")
     worker.running[0].reject(error="no card")

@@ -37,6 +37,7 @@ def anywhere(request, monkeypatch):
         monkeypatch.setattr(parked_messages, "CACHE_BYTES", 0)
 
 
+@pytest.mark.quick("cached-True", "on disk-True")
 @pytest.mark.usefixtures("anywhere")
 @pytest.mark.parametrize("transient", [False, True])
 async def test_key_goes_on_when_its_message_is_acknowledged(queues, transient):
@@ -78,6 +79,7 @@ async def test_busy_worker_gets_nothing_while_another_is_idle(queues):
         fast.finish(name)
 
 
+@pytest.mark.quick("spec1-start1")
 @pytest.mark.parametrize(
     ("spec", "start"),
     [
@@ -125,6 +127,7 @@ async def test_lost_consumer_is_replaced_in_order(queues):
     await queues.worker().expect("a1")
 
 
+@pytest.mark.quick("True")
 @pytest.mark.parametrize("clean", [False, True])
 async def test_restart_continues_each_key_with_its_first_message(queues, clean):
     await queues.open(jobs())
@@ -136,7 +139,7 @@ async def test_restart_continues_each_key_with_its_first_message(queues, clean):
     await queues.worker().expect("a2 b1")
 
 
-@pytest.mark.quick("2-4-full target", "3-1-no target")
+@pytest.mark.slow
 @pytest.mark.parametrize("targets", [[], [queue("failed", **FULL)]], ids=["no target", "full target"])
 @pytest.mark.parametrize(
     ("disposition", "reason"), [(REJECT, pb.DEATH_REASON_REJECTED), (REQUEUE, pb.DEATH_REASON_DELIVERY_LIMIT)]
@@ -158,6 +161,7 @@ async def test_key_goes_on_while_its_dead_letter_waits(queues, targets, disposit
     assert await queues.repair_target(2) == [(b"a1", reason), (b"a2", reason)]
 
 
+@pytest.mark.quick("behind a long line")
 @pytest.mark.parametrize("disposition", [REJECT, REQUEUE], ids=["mark lost", "behind a long line"])
 async def test_waiting_dead_letter_is_not_delivered_after_a_restart(queues, monkeypatch, disposition):
     monkeypatch.setattr(stored_rejections, "MAX_PASSED", 1)
@@ -174,7 +178,7 @@ async def test_waiting_dead_letter_is_not_delivered_after_a_restart(queues, monk
     await queues.worker().expect("a1 b2")
 
 
-@pytest.mark.quick("changed-crashed", "changed-full", "set-missing")
+@pytest.mark.slow
 @pytest.mark.parametrize("target", ["crashed", "full", "missing"])
 @pytest.mark.parametrize("before", ["", "header:other"], ids=["set", "changed"])
 async def test_waiting_dead_letter_gets_no_turn_under_a_new_key(queues, monkeypatch, target, before):
@@ -275,6 +279,7 @@ async def test_purge_removes_waiting_messages_and_frees_their_keys(queues):
     await worker.expect("b3")
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("paged_out", [False, True])
 async def test_new_key_waits_for_the_deliveries_in_flight(queues, paged_out):
     await queues.open(jobs(ordering_key=""))
@@ -390,6 +395,7 @@ async def test_backlog_that_keeps_most_handlers_busy_is_not_parked(queues):
         worker.settle(worker.number(f"a{number}"), 3)
 
 
+@pytest.mark.quick("idle handlers")
 @pytest.mark.usefixtures("short_reading")
 @pytest.mark.parametrize(("handlers", "seconds"), [(6, 0), (5, 11)], ids=["idle handlers", "unmoved keys"])
 async def test_queue_reads_past_a_long_backlog_if_that_helps(queues, handlers, seconds):
@@ -470,6 +476,7 @@ async def test_clients_that_cannot_keep_the_order_are_refused(queues):
         await queues.jobs.claim("archive")
 
 
+@pytest.mark.slow
 async def test_key_of_a_claimed_queue_is_reported_until_the_claim_ends(queues):
     await queues.open(jobs(ordering_key=""))
     await queues.jobs.claim("archive")

@@ -60,6 +60,7 @@ async def test_burst_is_shared_among_the_consumers(jobs):
     assert [len(consumer.received) for consumer in consumers] == [25] * 4
 
 
+@pytest.mark.quick("no_ack-jobs0", "get-jobs0")
 @pytest.mark.parametrize("jobs", [{"deliveryLimit": 1}], indirect=True)
 @pytest.mark.parametrize("how", ["ack", "no_ack", "get"])
 async def test_message_above_the_receive_limit_is_overtaken_and_kept_for_a_client_that_can_take_it(jobs, how):
@@ -77,6 +78,7 @@ async def test_message_above_the_receive_limit_is_overtaken_and_kept_for_a_clien
     assert (status.delayed, status.delivery_problem) == (0, "")
 
 
+@pytest.mark.slow
 async def test_oversized_message_is_blamed_instead_of_an_earlier_one(jobs):
     await jobs.publish(b"earlier", LARGE, b"later")
     await jobs.break_stream(2)
@@ -112,6 +114,7 @@ async def test_queue_in_strict_order_waits_for_an_oversized_message_and_reports_
     assert (status.ready, status.stall) == (2, stall.FAILING)
 
 
+@pytest.mark.slow
 async def test_message_above_the_byte_credit_is_delivered(jobs):
     await jobs.publish(bytes(1000))
     assert await jobs.consume(credit_bytes=1).bodies(1) == [bytes(1000)]
@@ -145,7 +148,7 @@ async def test_consumer_that_grants_no_more_credit_is_a_stall(jobs):
     assert (await jobs.status()).stall == stall.NOT_TAKING
 
 
-@pytest.mark.quick("slow", "slow with no_ack")
+@pytest.mark.slow
 @pytest.mark.parametrize("start", [None, {}, {"no_ack": True}], ids=["no consumer", "slow", "slow with no_ack"])
 async def test_backlog_is_no_stall(jobs, start):
     await jobs.publish(b"first", b"second")

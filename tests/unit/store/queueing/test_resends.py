@@ -27,6 +27,7 @@ async def send(queues, batches, *, origin):
     return await publisher.outcomes(publisher.next - 1)
 
 
+@pytest.mark.quick("refused-origin", "unrouted-stream")
 @pytest.mark.parametrize("origin", [False, True], ids=["stream", "origin"])
 @pytest.mark.parametrize("miss", MISSES)
 async def test_resend_after_a_power_loss_stores_exactly_the_messages_that_a_queue_did_not_take(miss, origin):

@@ -18,7 +18,7 @@ from support.store.worker_fleet import BREAKS
 fleet = worker_fleet.fleet
 
 
-@pytest.mark.quick("{'delivery_limit': 1}-restart", "{'ordering_key': '', 'max_priority': 2}-crash")
+@pytest.mark.slow
 @pytest.mark.parametrize("how", BREAKS)
 @pytest.mark.parametrize("spec", [{}, {"delivery_limit": 1}, {"ordering_key": "", "max_priority": 2}], ids=str)
 async def test_jobs_return_to_their_workers_in_whatever_order_those_reconnect(fleet, how, spec):
@@ -90,6 +90,7 @@ async def test_reserved_message_does_not_expire_even_if_it_is_paged_out(fleet):
     assert (fleet.left, worker.tracker.expects_jobs) == (1, False)
 
 
+@pytest.mark.slow
 async def test_worker_keeps_a_result_until_it_is_durable(fleet):
     worker = await fleet.begin("a1")
     before = fleet.snapshot()
@@ -107,6 +108,7 @@ async def test_clean_close_reserves_nothing(fleet):
     assert (await fleet.add()).names == "a1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", [{}, {"redelivery_delay_ms": 60_000, "max_redelivery_delay_ms": 60_000}], ids=str)
 async def test_late_worker_gets_its_job_back_if_nobody_has_had_it(fleet, spec):
     worker = await fleet.begin("a1", **spec)
@@ -120,7 +122,7 @@ async def test_late_worker_gets_its_job_back_if_nobody_has_had_it(fleet, spec):
     assert (worker.names, other.names, fleet.left) == ("a1", "", 0)
 
 
-@pytest.mark.quick("0-crash", "0-long cut", "0-nothing", "5-long cut", "5-restart")
+@pytest.mark.quick("0-nothing", "0-long cut", "5-restart")
 @pytest.mark.parametrize("then", ["nothing", "cut", "long cut", "restart", "crash"])
 @pytest.mark.parametrize("limit", [0, 5])
 async def test_late_result_frees_no_key_that_another_worker_is_running(fleet, then, limit):
@@ -138,7 +140,7 @@ async def test_late_result_frees_no_key_that_another_worker_is_running(fleet, th
     assert not late.tracker.expects_jobs
 
 
-@pytest.mark.quick("1-0-False-crash", "2-0-True-crash", "5-1-False-restart")
+@pytest.mark.quick("2-0-True-crash", "5-1-False-restart")
 @pytest.mark.parametrize("how", ["restart", "crash"])
 @pytest.mark.parametrize("late_is_first", [True, False])
 @pytest.mark.parametrize(("limit", "failures"), [(1, 0), (2, 0), (3, 0), (5, 1)])
@@ -223,6 +225,7 @@ async def test_contested_job_is_lost_if_its_message_is_purged(fleet):
     assert not worker.tracker.expects_jobs
 
 
+@pytest.mark.quick("position-cut", "taken_ms-cut")
 @pytest.mark.parametrize("how", ["cut", "restart"])
 @pytest.mark.parametrize("field", ["position", "taken_ms", "checksum"])
 async def test_result_never_settles_another_message(fleet, how, field):
@@ -264,6 +267,7 @@ async def revert_to_snapshot(fleet, *, is_stopped, **spec):
     return worker
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_stopped", [False, True], ids=["running", "stopped"])
 @pytest.mark.parametrize("limit", [0, 1])
 async def test_key_runs_again_in_order_after_a_volume_snapshot_is_restored(fleet, is_stopped, limit):
@@ -310,6 +314,7 @@ async def test_result_never_settles_a_new_message_at_its_position_after_a_volume
     assert (worker.names, fleet.left) == ("b1 a1 a1", 2)
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("first_returns", [True, False])
 async def test_key_ends_in_order_after_a_crash_has_lost_an_acknowledgement(fleet, first_returns):
     first = await fleet.begin("a1 a2")
@@ -398,6 +403,7 @@ async def test_worker_that_arrives_long_after_the_start_does_not_wait(fleet):
     assert (await fleet.add()).names == "a1"
 
 
+@pytest.mark.quick("crash")
 @pytest.mark.parametrize("how", ["restart", "crash"])
 async def test_worker_without_credit_settles_a_job_behind_those_of_others(fleet, how):
     await fleet.begin("a1 a2 b1", 1)
@@ -443,6 +449,7 @@ async def test_message_that_expires_while_it_waits_for_a_retry_ends_the_turn_of_
     await consumer.expect("a2")
 
 
+@pytest.mark.slow
 async def test_retry_that_expires_while_it_yields_to_ready_messages_ends_the_turn_of_its_key(fleet):
     await fleet.open(jobs())
     await fleet.send("a1", ttl_ms=100_000)

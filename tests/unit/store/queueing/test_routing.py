@@ -68,6 +68,7 @@ def test_removed_patterns_no_longer_match_and_leave_no_nodes(patterns, address):
     assert routes._root.children == {}
 
 
+@pytest.mark.quick("256")
 @pytest.mark.parametrize("step", [1, 3, binding_trie.WORDS_PER_STEP])
 def test_result_does_not_depend_on_how_many_words_are_matched_together(step, monkeypatch):
     monkeypatch.setattr(binding_trie, "WORDS_PER_STEP", step)

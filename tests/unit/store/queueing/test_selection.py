@@ -113,6 +113,7 @@ def test_error_in_the_present_queue_replaces_that_of_the_history():
     assert not Matcher(pb.Selector(error="KeyError")).matches(0, LETTER, "timeout")
 
 
+@pytest.mark.quick("0", "2", "3", "4")
 @pytest.mark.parametrize(
     ("selector", "problem"),
     [
@@ -132,6 +133,7 @@ async def test_selector_that_could_select_too_much_deletes_nothing(queues, selec
     assert await find(queues) == "a1"
 
 
+@pytest.mark.quick("memory", "keys")
 @pytest.mark.usefixtures("small_pages")
 @pytest.mark.parametrize(
     ("spec", "is_paged", "size"),
@@ -351,6 +353,7 @@ def age(queues):
     )
 
 
+@pytest.mark.quick("dead_letters_pending-False")
 @pytest.mark.parametrize("is_paged", [False, True])
 @pytest.mark.parametrize("state", ["ready", "unacked", "delayed", "dead_letters_pending"])
 async def test_status_has_the_time_of_the_oldest_message_in_any_state(queues, state, is_paged):

@@ -7,7 +7,7 @@ from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, HubHarness, RecordingPublisher, message, queue
 
 
-@pytest.mark.quick("1_1-100", "10-65536")
+@pytest.mark.quick("10-65536")
 @pytest.mark.parametrize("size", [100, 64 << 10])
 @pytest.mark.parametrize("addresses", [["q0"], ["all"], [f"q{number}" for number in range(10)]], ids=len)
 async def test_commit_takes_one_write_and_one_sync(size, addresses):

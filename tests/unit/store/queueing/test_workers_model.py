@@ -21,6 +21,8 @@ from support.store.ordered_queues import jobs
 from support.store.worker_fleet import BREAKS, Fleet
 from support.suite.cases import long_except
 
+pytestmark = pytest.mark.slow
+
 STEPS = 60
 TTL_SECONDS = (4, 8, 30)
 LIMITS = (0, 1, 2, 3, 5, 1000)
@@ -205,7 +207,6 @@ class WorkersModel:
         assert not any(worker.tracker.expects_jobs for worker in self.fleet.workers)
 
 
-@pytest.mark.quick("1")
 @pytest.mark.parametrize("seed", long_except(range(len(LIMITS)), range(30 * SCALE), "a further seed"))
 async def test_each_job_runs_once_and_in_order(seed):
     fleet = Fleet()

@@ -99,6 +99,7 @@ async def test_detached_queues_are_replicated_whatever_configuration_a_mirror_ha
     assert len(await world.contents("kept")) == 4
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_mirror_is_not_ready_until_it_has_caught_up(world):
     node = world.mirrors()[0]
@@ -169,6 +170,7 @@ def test_a_crash_at_any_disk_operation_of_a_swap_leaves_the_old_or_the_new_data(
     assert operations > 30
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_store_that_gets_its_first_mirrors_keeps_its_data(world):
     for node in world.nodes.values():
@@ -185,6 +187,7 @@ async def test_a_store_that_gets_its_first_mirrors_keeps_its_data(world):
     await world.check_replicas()
 
 
+@pytest.mark.slow
 @scenario
 async def test_data_written_without_mirrors_is_set_aside_when_its_old_cluster_returns(world):
     single = world.mirrors()[0]

@@ -59,6 +59,7 @@ async def delete_catalog_of_mirrors(world):
         (node.directory / catalog_file.NAME).unlink()
 
 
+@pytest.mark.quick("add_queue_to_mirrors-the list of queues differs")
 @pytest.mark.parametrize(
     ("fault", "difference"),
     [
@@ -81,6 +82,7 @@ async def test_difference_is_reported_and_repaired(world, fault, difference):
     await world.check_replicas()
 
 
+@pytest.mark.slow
 @scenario
 async def test_mirrors_are_not_repaired_from_a_damaged_primary(world):
     assert await world.publish("both", 5, LARGE)

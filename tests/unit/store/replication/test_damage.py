@@ -86,7 +86,7 @@ async def collect_garbage(queue):
     await asyncio.sleep(5)
 
 
-@pytest.mark.quick("expire-5000", "reject-5000", "get-100", "collect_garbage-5000", "read_range-5000")
+@pytest.mark.quick("collect_garbage-5000")
 @pytest.mark.parametrize(
     ("read", "size"),
     [
@@ -127,6 +127,7 @@ def test_read_error_of_the_primary_loses_no_dead_letter(monkeypatch):
     simulate(run)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [BODY, ENTRY])
 def test_mirror_is_not_filled_from_a_damaged_primary(size):
     async def run(world):
@@ -142,6 +143,7 @@ def test_mirror_is_not_filled_from_a_damaged_primary(size):
     simulate(run)
 
 
+@pytest.mark.slow
 def test_mirror_that_finds_damage_gets_a_new_copy():
     async def run(world):
         await fill(world, BODY)
@@ -169,6 +171,7 @@ async def restart_with_unread_damage(world, node):
     assert not node.process.pod.volume.damage.pending
 
 
+@pytest.mark.slow
 def test_mirror_finds_the_damage_that_its_start_has_not_read(monkeypatch):
     async def run(world):
         await fill(world, ENTRY)
@@ -184,6 +187,7 @@ def test_mirror_finds_the_damage_that_its_start_has_not_read(monkeypatch):
     simulate(run)
 
 
+@pytest.mark.slow
 def test_elected_mirror_with_undiscovered_damage_costs_no_healthy_copy(monkeypatch):
     async def run(world):
         await fill(world, ENTRY)
@@ -205,6 +209,7 @@ def test_elected_mirror_with_undiscovered_damage_costs_no_healthy_copy(monkeypat
     simulate(run)
 
 
+@pytest.mark.slow
 def test_new_copy_is_read_back_in_full_despite_its_summaries(monkeypatch):
     async def run(world):
         async def open_after_damage(directory, *arguments):
@@ -226,6 +231,7 @@ def test_new_copy_is_read_back_in_full_despite_its_summaries(monkeypatch):
     simulate(run)
 
 
+@pytest.mark.slow
 def test_message_that_no_replica_can_read_is_a_loss_until_it_is_cleared():
     async def fail_over(world):
         old = world.primary.node
@@ -279,6 +285,7 @@ def test_replicas_that_are_damaged_in_different_records_at_the_start_repair_each
     simulate(run)
 
 
+@pytest.mark.slow
 def test_others_retain_their_data_if_all_replicas_have_lost_unknown_messages():
     async def run(world):
         await fill(world, BODY)
@@ -343,7 +350,7 @@ async def drain(queue):
         pass
 
 
-@pytest.mark.quick("100-False", "5000-True")
+@pytest.mark.quick("100-False")
 @pytest.mark.parametrize("restart", [False, True])
 @pytest.mark.parametrize("size", [BODY, ENTRY])
 def test_message_waits_for_the_mirror_that_is_away_while_the_others_are_served(size, restart):
@@ -367,6 +374,7 @@ def test_message_waits_for_the_mirror_that_is_away_while_the_others_are_served(s
     simulate(run, mirrors=1)
 
 
+@pytest.mark.slow
 def test_dead_letter_waits_for_the_last_mirror_and_a_damaged_one_still_supplies_it():
     async def run(world):
         empty, damaged = await damage_while_alone(world, BODY, expire, ttl=f"{TTL_SECONDS}s")
@@ -415,6 +423,7 @@ def test_lost_message_that_is_still_queued_is_no_difference_between_replicas():
     simulate(run, mirrors=1)
 
 
+@pytest.mark.slow
 def test_unconfirmed_message_of_a_former_primary_is_not_taken_for_a_copy():
     async def run(world):
         world.queues["source"] = {"bindings": ["source"]}

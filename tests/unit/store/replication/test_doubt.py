@@ -11,6 +11,8 @@ from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 from support.store.simulation.network import API
 from support.store.simulation.world import simulate
 
+pytestmark = pytest.mark.slow
+
 
 async def alone(world, **settings):
     """Return a primary without mirrors, whose queue `source` has its dead letters sent to `plain`."""

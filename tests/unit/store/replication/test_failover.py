@@ -50,6 +50,7 @@ async def test_a_handover_takes_less_than_a_second_and_keeps_the_other_mirror_in
     await world.check_messages()
 
 
+@pytest.mark.slow
 @scenario
 async def test_primary_that_hands_over_records_how_far_its_data_reaches(world):
     assert await world.publish("both", 20)
@@ -59,6 +60,7 @@ async def test_primary_that_hands_over_records_how_far_its_data_reaches(world):
     assert pod.volume.state.position == in_sync.position.message()
 
 
+@pytest.mark.slow
 @scenario
 async def test_deliveries_are_uncertain_after_a_failover_but_not_after_a_handover(world):
     assert await world.publish("plain", 5)
@@ -124,6 +126,7 @@ async def test_mirrors_stay_eligible_when_a_silent_primary_returns_before_it_is_
     assert await failover_seconds(world, Node.kill) < 8
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_primary_without_mirrors_pauses_while_it_cannot_renew_the_lease(world):
     alone, _ = await publish_without_mirrors(world)
@@ -144,6 +147,7 @@ async def test_primary_that_cannot_remove_a_dead_mirror_from_the_lease_steps_dow
     assert await failover_seconds(world, lambda _: world.mirrors()[0].kill()) < 15
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_replaced_primary_confirms_nothing_even_with_the_name_of_its_successor(world):
     old, node = world.primary, world.primary.node
@@ -202,6 +206,7 @@ async def test_a_promote_command_does_not_let_a_replaced_primary_overwrite_the_l
     await world.until(lambda: not old.alive, within=3)
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_running_primary_restores_a_deleted_lease(world):
     primary, world.api.lease = world.primary, None
@@ -253,6 +258,7 @@ async def test_a_volume_restored_from_a_snapshot_is_not_elected(world):
     await world.check_messages()
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_primary_whose_start_outlasts_the_lease_leads_only_after_a_renewal(world, monkeypatch):
     discard_incoming, elected, leads_at_start = Volume.discard_incoming, Pod.elected, []
@@ -276,6 +282,7 @@ async def test_a_primary_whose_start_outlasts_the_lease_leads_only_after_a_renew
     assert await world.publish("plain")
 
 
+@pytest.mark.slow
 @scenario
 async def test_a_leftover_lease_does_not_stop_a_new_store(world):
     for node in world.nodes.values():
@@ -323,6 +330,7 @@ async def test_a_message_resent_after_a_failover_is_stored_once_even_if_its_queu
     await world.check_messages()
 
 
+@pytest.mark.slow
 @scenario
 async def test_refused_numbers_and_delivery_counts_survive_a_failover(world):
     async def send(first, count):
@@ -417,6 +425,7 @@ async def test_every_pod_accepts_ten_thousand_streams_and_a_mirror_fewer_than_th
     assert 10_000 < world.mirrors()[0].process.service.stream_limit() < world.primary.service.stream_limit()
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("replaced", [False, True])
 @scenario
 async def test_resumed_primary_delivers_only_once_it_knows_that_it_still_leads(world, replaced):

@@ -60,6 +60,7 @@ def full_copies(world):
     return [line for line in world.log if "'full_copy': True" in line]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("elections", "with_lease"),
     [(0, False), (1, False), (2, False), pytest.param(2, True, marks=pytest.mark.slow)],
@@ -74,6 +75,7 @@ async def test_leftover_volume_is_retained_and_does_not_depose_the_primary(world
     assert world.primary is primary
 
 
+@pytest.mark.slow
 @scenario
 async def test_leftover_volume_that_cannot_read_the_lease_does_not_depose_the_primary(world):
     leftover = await roll_back(world, 2)
@@ -87,6 +89,7 @@ async def test_leftover_volume_that_cannot_read_the_lease_does_not_depose_the_pr
     assert world.primary is primary
 
 
+@pytest.mark.slow
 @scenario
 async def test_leftover_volume_is_not_elected_although_the_lease_lists_its_pod(world):
     leftover = await roll_back(world, 2)
@@ -99,6 +102,7 @@ async def test_leftover_volume_is_not_elected_although_the_lease_lists_its_pod(w
     await check_rejoined(world, leftover)
 
 
+@pytest.mark.slow
 @scenario
 async def test_without_the_lease_forked_histories_wait_for_a_promotion(world):
     leftover = await roll_back(world, 2)
@@ -134,6 +138,7 @@ async def test_only_in_sync_volume_is_retained_if_it_returns_after_the_loss_of_t
     await check_rejoined(world, alone)
 
 
+@pytest.mark.slow
 @scenario
 async def test_lost_lease_and_failovers_need_no_full_copy(world):
     await publish(world, OLD)
@@ -150,6 +155,7 @@ async def test_lost_lease_and_failovers_need_no_full_copy(world):
     assert not full_copies(world)
 
 
+@pytest.mark.slow
 @scenario
 async def test_replica_that_has_missed_more_terms_than_a_history_keeps_is_retained(world, monkeypatch):
     monkeypatch.setattr(history, "MAX_TERMS", 2)

@@ -34,6 +34,7 @@ async def keeps_its_role(world, seconds=30):
     return world.primary is primary
 
 
+@pytest.mark.slow
 @scenario
 async def test_full_primary_hands_over_to_the_mirror_with_room(world, free):
     assert await world.publish("both", 5)
@@ -47,6 +48,7 @@ async def test_full_primary_hands_over_to_the_mirror_with_room(world, free):
     await world.check_messages()
 
 
+@pytest.mark.slow
 @scenario
 async def test_primary_that_soon_reclaims_space_keeps_its_role(world, free):
     primary = world.primary
@@ -55,6 +57,7 @@ async def test_primary_that_soon_reclaims_space_keeps_its_role(world, free):
         assert await keeps_its_role(world, 7)
 
 
+@pytest.mark.slow
 @scenario
 async def test_primary_hands_over_while_the_alarm_lasts_just_above_the_limit(world, free):
     free[world.primary.name] = FULL

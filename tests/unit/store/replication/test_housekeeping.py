@@ -77,6 +77,7 @@ async def test_mirror_creates_many_queues_side_by_side_and_stays_in_sync(world, 
     assert not has_changed(world)
 
 
+@pytest.mark.quick("mirror")
 @pytest.mark.parametrize("role", ["primary", "mirror"])
 @scenario
 async def test_lagging_trim_pauses_publishers_and_no_consumer(world, role):

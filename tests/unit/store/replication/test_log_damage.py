@@ -6,6 +6,8 @@ import pytest
 
 from support.store.simulation.world import simulate
 
+pytestmark = pytest.mark.slow
+
 
 def flip_earlier_record(content, boundary):
     content[boundary - 20] ^= 1
@@ -23,9 +25,6 @@ def cut_between_records(content, boundary):
     del content[boundary:]
 
 
-@pytest.mark.quick(
-    "cut_between_records-True", "cut_within_record-False", "flip_earlier_record-False", "flip_last_record-True"
-)
 @pytest.mark.parametrize("kill_mirrors", [False, True])
 @pytest.mark.parametrize("damage", [flip_earlier_record, flip_last_record, cut_within_record, cut_between_records])
 def test_damaged_log_of_the_primary_is_repaired_from_a_mirror(damage, kill_mirrors):

@@ -7,6 +7,8 @@ import pytest
 from support.store.hub import RecordingPublisher, message
 from support.store.simulation.world import scenario
 
+pytestmark = pytest.mark.slow
+
 
 async def add_queue(world):
     world.queues["work"] = {"deduplicationWindow": "10m"}
@@ -25,7 +27,6 @@ async def fail_over(world):
     old.node.start()
 
 
-@pytest.mark.slow
 @scenario
 async def test_ids_reach_a_mirror_that_was_away_outlast_failovers_and_expire_everywhere(world):
     await add_queue(world)
@@ -48,7 +49,6 @@ async def test_ids_reach_a_mirror_that_was_away_outlast_failovers_and_expire_eve
     await world.compare_replicas()
 
 
-@pytest.mark.quick("0", "0.01")
 @pytest.mark.parametrize("seconds", [0, 0.0005, 0.002, 0.01])
 @scenario
 async def test_message_that_is_resent_after_a_failover_is_stored_once(world, seconds):

@@ -29,6 +29,7 @@ async def lose_mirrors(world):
     return mirrors, publishing
 
 
+@pytest.mark.slow
 @scenario
 async def test_below_min_in_sync_replicas_confirms_pause_and_consumers_continue(world):
     mirrors, publishing = await lose_mirrors(world)
@@ -46,6 +47,7 @@ async def test_below_min_in_sync_replicas_confirms_pause_and_consumers_continue(
     await world.check_messages()
 
 
+@pytest.mark.slow
 @scenario
 async def test_under_replicated_message_is_not_reported_as_duplicate_or_last_number(world):
     primary = world.primary
@@ -65,6 +67,7 @@ async def test_under_replicated_message_is_not_reported_as_duplicate_or_last_num
     assert await primary.hub.last_number("meter") == 1
 
 
+@pytest.mark.slow
 @scenario
 async def test_lowering_min_in_sync_replicas_releases_pending_confirms(world):
     _, publishing = await lose_mirrors(world)
@@ -102,6 +105,7 @@ async def test_losing_the_lone_primary_loses_no_confirmed_message(world):
     await world.check_messages()
 
 
+@pytest.mark.slow
 def test_confirmed_messages_survive_the_loss_of_the_primary_and_a_power_loss_of_the_mirror():
     async def run(world):
         world.spec["minInSyncReplicas"] = 2
@@ -237,6 +241,7 @@ async def kill(world, nodes):
     await asyncio.sleep(30)
 
 
+@pytest.mark.slow
 @scenario
 async def test_by_default_two_mirrors_keep_a_lone_primary_from_confirming_also_after_its_restart(world):
     await require(world, None)
@@ -256,6 +261,7 @@ async def test_by_default_two_mirrors_keep_a_lone_primary_from_confirming_also_a
     assert await is_confirmed(world)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("remedy", [{"minInSyncReplicas": 1}, {"mirrors": 1}])
 def test_lone_primary_confirms_once_the_manifest_allows_it(remedy):
     async def run(world):
@@ -270,6 +276,7 @@ def test_lone_primary_confirms_once_the_manifest_allows_it(remedy):
     simulate(run)
 
 
+@pytest.mark.slow
 def test_adding_a_second_mirror_blocks_no_publisher_while_the_first_is_down():
     async def run(world):
         del world.spec["minInSyncReplicas"]

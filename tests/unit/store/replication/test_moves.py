@@ -42,6 +42,7 @@ async def replica(tmp_path):
     await replica.storage.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("sync", [True, False])
 async def test_checkpoints_of_a_mirror_do_not_split_a_move(replica, sync):
     write = replica._write

@@ -31,7 +31,7 @@ async def fill(world, process):
     return {name: f"{DATA}/{queue_path(uid)}" for name, uid in uids.items()}
 
 
-@pytest.mark.quick("declared")
+@pytest.mark.slow
 @pytest.mark.parametrize("victim", ["declared", "definitions", "mqtt"])
 def test_replica_without_a_queue_is_not_elected_and_gets_a_new_copy(victim):
     async def run(world):
@@ -51,6 +51,7 @@ def test_replica_without_a_queue_is_not_elected_and_gets_a_new_copy(victim):
     simulate(run)
 
 
+@pytest.mark.quick("declared-jobs", "mqtt-internal-mqtt-messages")
 @pytest.mark.parametrize(
     ("victim", "name"), [("declared", "jobs"), ("definitions", DEFINITIONS_QUEUE.uid), ("mqtt", MQTT_LOG_QUEUE.uid)]
 )
@@ -89,6 +90,7 @@ async def configure(world, *names):
     await asyncio.sleep(5)
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("while_detached", [True, False])
 @scenario
 async def test_mirrors_repair_a_queue_that_vanishes_from_a_running_primary(world, while_detached):
@@ -113,6 +115,7 @@ async def test_mirrors_repair_a_queue_that_vanishes_while_it_restarts(world):
     await world.check_messages()
 
 
+@pytest.mark.slow
 @scenario
 async def test_reverted_queue_brings_back_no_message(world):
     directory = await saved_queue(world)
@@ -127,6 +130,7 @@ async def test_reverted_queue_brings_back_no_message(world):
     assert len(await world.contents("plain")) == 1
 
 
+@pytest.mark.quick("*.segment")
 @pytest.mark.parametrize("pattern", ["*", "*.segment"])
 def test_mirror_that_was_away_retains_what_a_running_primary_has_lost(pattern):
     async def run(world):

@@ -40,6 +40,7 @@ class Scene:
         return self.oven.node.publisher(publisher).taken_from(0)
 
 
+@pytest.mark.quick("4-/plant/*/temp")
 @pytest.mark.parametrize("pattern", ["/plant/**", "/plant/*/temp"])
 @pytest.mark.parametrize("mode", BUFFERED_MODES)
 def test_only_the_permitted_sample_is_taken_and_received(mode, pattern):
@@ -80,6 +81,7 @@ def test_subscription_within_the_right_leaves_the_samples_on_the_device():
     assert scene.received == [b"180"]
 
 
+@pytest.mark.quick("70-8-64")
 @pytest.mark.parametrize(("count", "size", "kept"), [(70, 8, 64), (6, 1 << 18, 4)])
 def test_pulls_get_the_latest_samples_up_to_their_limit(count, size, kept):
     scene, samples = Scene(), numbered(count, size)
@@ -131,6 +133,7 @@ def test_samples_are_not_kept_for_a_later_subscriber():
     assert scene.hub.deliveries == []
 
 
+@pytest.mark.quick("2-2")
 @pytest.mark.parametrize("mode", [SubscriptionMode.PUSH, SubscriptionMode.PUSH_AND_PULL, SubscriptionMode.PULL])
 @pytest.mark.parametrize("durability", [Durability.TRANSIENT, Durability.PERSISTENT])
 def test_history_does_not_take_a_forbidden_sample(durability, mode):
@@ -148,6 +151,7 @@ def test_history_does_not_take_a_forbidden_sample(durability, mode):
     assert scene.hub.received == ({} if mode is SubscriptionMode.PULL else {ALLOWED: [b"180"]})
 
 
+@pytest.mark.quick("subscription")
 @pytest.mark.parametrize("end", ["session", "subscription"])
 def test_buffer_that_has_ended_frees_its_samples_before_its_window_opens(end):
     scene = Scene(SubscriptionMode.PERIODIC_PUSH, period=Period(600_000, 600_000, 100))

@@ -75,12 +75,14 @@ def connected(size):
     return fleet
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("owner", "method"), [(OutboundFilter, "allows"), (Right, "covers")])
 def test_connecting_device_is_not_checked_against_the_declarations_for_others(calls, owner, method):
     few, many = (calls(owner, method, Fleet(size).connect) / size for size in (FEW, MANY))
     assert 0 < many <= few
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("action", "owner", "method"),
     [("command", Right, "covers"), ("unsubscribe", OutboundFilter, "allows"), ("widen", Right, "covers")],
@@ -127,6 +129,7 @@ def test_devices_that_connect_at_once_are_checked_once_for_their_acknowledgement
     assert calls(Barrier, "passed", lambda: fleet.hub.node.housekeep(fleet.net.now)) == MANY
 
 
+@pytest.mark.slow
 def test_write_to_a_dead_device_does_not_examine_the_windows_of_the_others(calls):
     def checks_per_write(size):
         fleet = connected(size)
@@ -138,6 +141,7 @@ def test_write_to_a_dead_device_does_not_examine_the_windows_of_the_others(calls
     assert 0 < checks_per_write(MANY) <= checks_per_write(FEW)
 
 
+@pytest.mark.slow
 def test_broadcast_that_a_dead_fleet_blocks_examines_each_window_once(calls):
     fleet = connected(MANY)
     fleet.admit(*(device(name, [f"/plant/{name}/*"], ["/commands/**"]) for name in fleet.names))
@@ -149,6 +153,7 @@ def test_broadcast_that_a_dead_fleet_blocks_examines_each_window_once(calls):
     assert calls(TransmitManager, "_is_waiting", fleet.hub.node.transmission.obstructing) == MANY
 
 
+@pytest.mark.slow
 def test_closed_publishers_of_a_dead_fleet_are_polled_at_a_bounded_rate_until_its_sessions_end(calls, monkeypatch):
     monkeypatch.setattr(retiring_resources, "CHECKS_PER_INTERVAL", 2)
     fleet = connected(MANY)
@@ -226,6 +231,7 @@ def test_withdrawn_declarations_leave_the_index_of_uris():
     assert len(index) == 0
 
 
+@pytest.mark.slow
 def test_devices_that_gain_rights_together_do_not_wait_for_a_timer_in_turn():
     fleet = connected(FEW)
     sender = fleet.hub.node.declarations.sender

@@ -62,6 +62,7 @@ def claims(peer_id):
     ]
 
 
+@pytest.mark.quick("oven-the secret key of oven-0-gateway", "oven-the secret key of oven-1-hub")
 @pytest.mark.parametrize("victim", [b"kiln", b"gateway", b"hub"])
 @pytest.mark.parametrize("position", range(5))
 @pytest.mark.parametrize(("address", "key"), [("oven", key_of("oven")), ("192.0.2.1", b"")])
@@ -75,6 +76,7 @@ def test_device_cannot_use_the_peer_id_of_another(plant, victim, position, addre
     assert plant.denials == 1
 
 
+@pytest.mark.quick("message1-kiln")
 @pytest.mark.parametrize("victim", ["kiln", "gateway"])
 @pytest.mark.parametrize("message", claims(b"oven"))
 def test_device_cannot_use_the_address_of_another(plant, victim, message):
@@ -194,6 +196,7 @@ def test_key_is_rotated_without_disturbing_a_session(plant, address):
     assert (first.connected, second.connected, kiln.connected) == (False, True, True)
 
 
+@pytest.mark.slow
 def test_changed_rights_apply_to_a_connected_device(plant):
     [oven] = connect(plant, "oven")
     oven.subscribe("/**")

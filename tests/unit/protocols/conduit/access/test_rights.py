@@ -152,6 +152,7 @@ def connected(publish=(), subscribe=(), **options):
     return plant, oven
 
 
+@pytest.mark.quick("by_selection-segment", "from_persistent_history-sibling", "as_reply-tree", "as_reply-none")
 @pytest.mark.parametrize("right", RIGHTS)
 @pytest.mark.parametrize("operation", OPERATIONS)
 def test_device_writes_only_within_its_publish_right(operation, right):
@@ -162,6 +163,7 @@ def test_device_writes_only_within_its_publish_right(operation, right):
     assert not (is_allowed and plant.denials)
 
 
+@pytest.mark.quick("by_selection-none", "by_pull-exact", "as_token-sibling")
 @pytest.mark.parametrize("right", RIGHTS)
 @pytest.mark.parametrize("operation", OPERATIONS)
 def test_device_reads_only_within_its_subscribe_right(operation, right):
@@ -172,6 +174,7 @@ def test_device_reads_only_within_its_subscribe_right(operation, right):
     assert plant.session(b"oven").connected
 
 
+@pytest.mark.quick("True-as_token", "False-by_uri")
 @pytest.mark.parametrize("operation", OPERATIONS)
 @pytest.mark.parametrize("hub_writes", [True, False])
 def test_device_is_told_no_uri_outside_its_rights(operation, hub_writes):
@@ -180,6 +183,7 @@ def test_device_is_told_no_uri_outside_its_rights(operation, hub_writes):
     assert b"kiln" not in plant.sent_to("oven")
 
 
+@pytest.mark.quick("False-as_token")
 @pytest.mark.parametrize("operation", OPERATIONS)
 @pytest.mark.parametrize("hub_writes", [True, False])
 def test_holder_of_the_shared_key_keeps_all_rights(operation, hub_writes):

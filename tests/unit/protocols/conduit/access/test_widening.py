@@ -50,6 +50,7 @@ def told(program):
     return sorted((known.kind.name, known.uri) for known in program.participant.known() if known.peer_id)
 
 
+@pytest.mark.quick("publish-before3-after3-True")
 @pytest.mark.parametrize(
     ("before", "after", "is_kept"),
     [
@@ -135,6 +136,7 @@ def test_device_publishes_within_its_new_right_only(plant, oven, pattern, mode):
     assert plant.hub.received == {"/hall/a": [b"180"]}
 
 
+@pytest.mark.quick("False-rights1")
 @pytest.mark.parametrize("rights", [WIDE, device("oven", ["/oven/**", "/hall/**"], ["/oven/**"])])
 @pytest.mark.parametrize("is_suspended", [False, True])
 def test_device_receives_the_same_declarations_as_in_a_new_session(plant, oven, rights, is_suspended):
@@ -218,6 +220,7 @@ def test_fleet_is_updated_one_device_at_a_time():
     assert all(("SUBSCRIBER", "/hall/a") in told(program) for program in programs)
 
 
+@pytest.mark.quick("declare_token")
 @pytest.mark.parametrize("declaration", ["declare_publisher", "declare_token", "declare_resource", "subscribe"])
 def test_session_with_a_refused_declaration_ends(plant, oven, declaration):
     if declaration == "subscribe":
@@ -246,6 +249,7 @@ def test_refused_sample_ends_no_session(plant, oven):
     assert plant.denials == 1
 
 
+@pytest.mark.quick("/hall/a-/**-1-False-False", "/hall/a-/*/b-1-True-True", "/kiln/b-/**-1-True-False")
 @pytest.mark.parametrize("is_persistent", [False, True])
 @pytest.mark.parametrize(
     ("retained", "pattern", "history", "is_kept"),

@@ -17,6 +17,7 @@ def star(net, count, offers=ALL_AGREED):
     return Program(net, "hub", lease=20.0), [Program(net, name, lease=20.0, offers=offers) for name in names]
 
 
+@pytest.mark.quick("0.0-down-zhe", "0.1-up-forebay")
 @pytest.mark.parametrize("offers", [ALL_AGREED, NO_EXTRAS], ids=["forebay", "zhe"])
 @pytest.mark.parametrize("upward", [True, False], ids=["up", "down"])
 @pytest.mark.parametrize("loss", [0.0, 0.1])

@@ -105,6 +105,7 @@ def plant():
     return Plant()
 
 
+@pytest.mark.quick("3.0-8-None")
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize("size", [8, 3000])
 @pytest.mark.parametrize("silence", [0, SUSPENDED])
@@ -168,6 +169,7 @@ def test_only_the_samples_that_another_subscriber_has_are_taken(plant):
     assert plant.outcome(skip=True) == AttemptOutcome(3, dead.sim.peer_id)
 
 
+@pytest.mark.quick("within the window-True-True")
 @pytest.mark.parametrize("skip", [False, True])
 @pytest.mark.parametrize("is_local", [False, True])
 @pytest.mark.parametrize("count", [3, 200], ids=["within the window", "beyond the window"])
@@ -234,6 +236,7 @@ def test_overlapping_subscription_does_not_replace_an_absent_gateway(plant):
     assert plant.obstacle() == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("crashing", ["first", "second"])
 def test_either_gateway_of_a_pair_stands_in_for_the_other(plant, crashing):
     pair = {name: plant.gateway(name, ALL) for name in ("first", "second")}
@@ -257,6 +260,7 @@ def test_subscription_of_the_publishing_node_stands_in_only_with_the_same_patter
     assert plant.obstacle() == ""
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("silence", [0, SUSPENDED, ENDED])
 def test_gateway_is_retired_by_replacing_it_and_deleting_the_replacement(plant, silence):
     plant.gateway("archive", ALL)
@@ -274,6 +278,7 @@ def test_gateway_that_returns_with_another_pattern_is_not_absent(plant):
     assert plant.obstacle() == ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("count", "size"), [(8000, 8), (100, 10_000)])
 def test_repetitions_for_new_subscribers_do_not_end_the_session_of_an_awaited_peer(plant, count, size):
     vehicle = plant.device("vehicle")
@@ -303,6 +308,7 @@ def test_full_window_counts_as_delaying_a_new_subscriber_only_if_its_peer_is_sus
     assert not any(each.delays_local for each in plant.hub.node.transmission.to(peer))
 
 
+@pytest.mark.quick("8-own subscription", "3000-own subscription")
 @pytest.mark.parametrize("other", ["device", "own subscription", "pull buffer"])
 @pytest.mark.parametrize("size", [8, 3000])
 def test_durable_attempt_fails_if_its_only_gateway_discards_it(plant, other, size):

@@ -468,6 +468,7 @@ class CountingDict(dict):
     values = items = keys = __iter__
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("others", [0, 2000])
 def test_cost_of_removing_a_peer_depends_only_on_its_own_declarations(harness, others):
     harness.meet(0)

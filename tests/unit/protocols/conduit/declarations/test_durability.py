@@ -29,6 +29,7 @@ def sink(request, net, source):
     return sink
 
 
+@pytest.mark.quick("local-/maps/a-2-False-3", "local-/maps/*-2-True-3")
 @pytest.mark.parametrize(
     ("durability", "closed", "retained"),
     [

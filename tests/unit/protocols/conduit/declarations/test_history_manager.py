@@ -32,6 +32,7 @@ def test_history_is_bounded_by_sample_count_and_bytes():
     assert list(history.samples) == []
 
 
+@pytest.mark.quick("/a-last value")
 @pytest.mark.parametrize(
     ("wanted", "expected"), [(1, 1), (3, 3), (9, 5)], ids=["last value", "some", "more than there"]
 )
@@ -214,6 +215,7 @@ def subscribe(program, resource, history):
     return number, samples
 
 
+@pytest.mark.quick("later-/*")
 @pytest.mark.parametrize("pattern", ["/a", "/*"])
 @pytest.mark.parametrize("pause", [0, 1.0], ids=["at once", "later"])
 def test_each_subscriber_of_a_node_gets_the_history_that_it_requests(net, pattern, pause):
@@ -259,6 +261,7 @@ def test_subscribers_of_one_node_each_get_the_history_of_a_later_peer_once(net):
     assert received == {1: numbered(5)[-1:], 3: numbered(5)[-3:]}
 
 
+@pytest.mark.quick("10%")
 @pytest.mark.parametrize("loss", LOSSES)
 def test_second_replay_disturbs_no_subscriber_of_the_same_node(loss):
     net = SimNet(53, Impairments(loss, duplication=0.05, delay=(0.0002, 0.004)))

@@ -70,6 +70,7 @@ def test_restart_within_the_lease_replaces_the_tokens_of_a_node(net):
     assert sorted(token_events(sink)[4:]) == ["+/both", "+/new"]
 
 
+@pytest.mark.quick("0%-sink")
 @pytest.mark.parametrize("loser", ["source", "sink"])
 def test_tokens_are_redeclared_after_a_lost_session(net, loser):
     source, sink = pair(net)

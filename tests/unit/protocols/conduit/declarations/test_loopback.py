@@ -67,6 +67,7 @@ def test_samples_written_by_uri_reach_local_subscribers(net, local, reliable):
     assert local.received == {"/a/b": [b"1", b"2"]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", [0.0, 0.3])
 def test_remote_and_local_subscribers_receive_each_sample_once(loss):
     net = SimNet(42, Impairments(loss, delay=(0.0002, 0.004)))
@@ -281,6 +282,7 @@ def test_subscriber_undeclared_while_pending_receives_no_more_samples(net, parti
     assert source.register.own.subscriptions == {}
 
 
+@pytest.mark.slow
 def test_subscriber_of_a_refused_resource_receives_no_more_samples(net, partitioned):
     source, publisher = partitioned
     source.subscribe("/a/*")

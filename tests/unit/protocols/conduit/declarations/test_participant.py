@@ -32,6 +32,7 @@ def pair(net):
     return source, sink
 
 
+@pytest.mark.quick("/plant/**")
 @pytest.mark.parametrize("pattern", ["/plant/oven-1/temp", "/plant/*/temp", "/plant/**", "**/temp"])
 def test_samples_reach_subscribers_whose_pattern_matches_the_uri(net, pair, pattern):
     source, sink = pair
@@ -401,6 +402,7 @@ def test_definition_conflicting_with_the_qos_of_a_local_publisher_is_refused(net
     assert len(sink.conflicts) == 1
 
 
+@pytest.mark.slow
 def test_late_joiner_receives_existing_declarations_in_order_and_later_changes(net):
     source = Program(net, "source", lease=20.0)
     first = [source.define(f"/first/{number}", rid=number + 1) for number in range(300)]

@@ -71,6 +71,7 @@ def test_many_resources_with_independently_chosen_ids_are_routed_correctly(net):
     assert one.received | other.received == {uri: [uri.encode()] for uri in uris}
 
 
+@pytest.mark.quick("0%")
 def test_third_node_resolves_a_conflicting_id_per_peer(net):
     one, other, third = start_partitioned(net, "one", "other", "third")
     one.define("/one", rid=RID)
@@ -133,6 +134,7 @@ def test_routes_for_a_conflicting_id_are_removed_with_the_peer(net):
     assert (index._selected, index._by_rid) == ({}, {})
 
 
+@pytest.mark.slow
 def test_conflicting_id_disconnects_a_peer_without_extensions():
     net = SimNet(82)
     one, plain = start_partitioned(net, "one", "plain", offers=NO_EXTRAS)

@@ -25,6 +25,7 @@ def cut(net):
     net.run(3.0)
 
 
+@pytest.mark.slow
 def test_tokens_disappear_with_the_lease_and_return_with_the_session(net, nodes):
     hub, _, far = nodes
     far.call("declare_token", "/alive")

@@ -157,6 +157,7 @@ def test_clock_skew_beyond_the_tolerance_is_refused_with_a_reason():
     assert set(sink.node.authenticator.refused) >= {"its stamp is too far from this node's time"}
 
 
+@pytest.mark.slow
 def test_key_rotation_loses_no_samples_and_keeps_the_session():
     net = SimNet(11, Impairments(0.05, delay=JITTER), record_sent=True)
     source, sink = pair(net)
@@ -175,6 +176,7 @@ def test_key_rotation_loses_no_samples_and_keeps_the_session():
     assert {each.datagram[1] for each in source.sent[since:]} == {2}
 
 
+@pytest.mark.quick("60 s-multicast")
 @pytest.mark.parametrize("group", GROUPS)
 @pytest.mark.parametrize("lease", [5.0, 60.0], ids=["5 s", "60 s"])
 def test_authenticated_peer_that_restarts_within_its_lease_reconnects_quickly(lease, group):

@@ -187,6 +187,7 @@ class BatchingNet(SimNet):
         self.pump(node)
 
 
+@pytest.mark.quick("lossy-cumulative")
 @sessions
 @pytest.mark.parametrize("link", [{"loss": 0.1}, {"bandwidth": 256e3, "rtt": 0.1}], ids=["lossy", "slow"])
 def test_small_and_large_samples_arrive_in_order_at_a_node_that_reads_batches(options, link):

@@ -26,6 +26,7 @@ def lost(node):
     return sum(each.count for each in node.listener.failures)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize(("count", "size"), [(200, 1000), (20, 10_000)])
 def test_other_subscriber_gets_everything_while_a_node_closes(group, count, size):
@@ -48,6 +49,7 @@ def test_other_subscriber_gets_everything_while_a_node_closes(group, count, size
     assert (lost(source), receipt.lost, source.listener.discards) == (0, False, [])
 
 
+@pytest.mark.quick("a-1000-group")
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize("size", [1000, 10_000])
 @pytest.mark.parametrize("names", ["a", "ab"])
@@ -90,6 +92,7 @@ def test_sample_that_a_local_subscriber_takes_is_not_lost():
     assert (source.node.publisher(publisher).discarded, lost(source)) == (0, 0)
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("is_shared", [True, False])
 def test_samples_written_by_uri_are_lost_only_without_another_subscriber(is_shared):
     net = SimNet()

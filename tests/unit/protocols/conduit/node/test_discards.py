@@ -32,6 +32,7 @@ def unmatched(node, publisher, position=0):
     return {at for each in node.node.publisher(publisher).unmatched.ranges for at in range(*each)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize("seed", [0, *(pytest.param(each, marks=pytest.mark.slow) for each in range(1, 12))])
 def test_each_sample_is_either_taken_or_unmatched_while_subscribers_come_and_go(seed, group):
@@ -72,6 +73,7 @@ def test_sample_is_taken_although_its_subscriber_leaves_before_the_acknowledgeme
     assert source.listener.discards == [Discard(publisher, "", 1)]
 
 
+@pytest.mark.quick("Attempt-False-group")
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize(("kind", "gets_end"), [(Attempt, False), (list, True)])
 def test_successor_gets_the_end_of_a_batch_only_if_nobody_repeats_it(kind, gets_end, group):

@@ -44,6 +44,7 @@ def test_peer_expires_after_the_lease_that_it_advertised():
     assert 45.0 <= ends["long"] - killed <= 60.001
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lease", [1.0, 8.0])
 def test_keepalive_interval_is_a_quarter_of_the_local_lease(lease):
     net = SimNet(3, record_sent=True)
@@ -133,7 +134,7 @@ def test_multicast_scouts_suppress_keepalives():
     assert (header.SCOUT, GROUP) in kinds(node)
 
 
-@pytest.mark.quick("3600.0-None", "3600.0-group")
+@pytest.mark.slow
 @pytest.mark.parametrize("group", [GROUP, None])
 @pytest.mark.parametrize("lease", [0.0, 3600.0])
 def test_dead_peer_with_a_long_lease_is_named_and_does_not_block_the_others(group, lease):
@@ -177,6 +178,7 @@ def publisher_and_device(net, lease=5.0, resume_period=60.0):
     return node, publisher, device
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("resume_period", [0.0, 60.0])
 def test_peer_that_sends_but_cannot_hear_does_not_block_the_others(resume_period):
     net = SimNet(12)

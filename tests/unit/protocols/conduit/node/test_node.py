@@ -276,6 +276,7 @@ def forwarding(net, size=100):
     return source, middle, sink
 
 
+@pytest.mark.slow
 def test_guarded_subscriber_runs_only_when_its_publisher_has_capacity():
     net = SimNet()
     source, middle, sink = forwarding(net)

@@ -68,6 +68,7 @@ def test_peer_that_is_configured_while_it_is_suspended_counts_as_reached_once_it
     assert device.node.sessions.reaches(peer.address)
 
 
+@pytest.mark.quick("0.0-None")
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize("resume_period", [0.0, 20.0])
 def test_unacknowledged_samples_are_reported_when_the_session_ends(resume_period, group):
@@ -179,6 +180,7 @@ def test_a_suspended_session_gives_up_its_slot_to_a_new_peer():
     net.run_until(lambda: hub.peers == {new.peer_id}, limit=10.0)
 
 
+@pytest.mark.quick("Congestion.DROP")
 @pytest.mark.parametrize("congestion", [Congestion.BLOCK, Congestion.DROP])
 def test_a_suspended_subscriber_catches_up_without_holding_up_the_others(congestion):
     net = SimNet()

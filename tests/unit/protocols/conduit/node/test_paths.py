@@ -78,7 +78,7 @@ class Paths(SimNet):
             self.at(self.now + delay, lambda: self._arrive(seen_as, name, datagram))
 
 
-@pytest.mark.quick("0.005-{'group': 'group'}-tcp", "0.005-{'group': 'group'}-udp")
+@pytest.mark.quick("0.005-{'group': 'group'}-tcp")
 @second_paths
 @pytest.mark.parametrize("options", [{}, {"group": GROUP}, {"session": {"resume_period": 0.0}}], ids=str)
 @pytest.mark.parametrize("second_delay", [0.005, 0.01, 0.02])
@@ -92,6 +92,7 @@ def test_session_keeps_a_path_that_works(second, second_delay, options):
     assert net.device.listener.problems == net.hub.listener.problems == []
 
 
+@pytest.mark.quick("0.6-None", "1.5-None")
 @pytest.mark.parametrize("group", [None, GROUP])
 @pytest.mark.parametrize("delay", [0.6, 1.5])
 def test_session_keeps_a_slow_path_whose_round_trip_is_not_measured_yet(delay, group):
@@ -102,7 +103,7 @@ def test_session_keeps_a_slow_path_whose_round_trip_is_not_measured_yet(delay, g
     assert (net.changes, net.moves) == (["connected"] * 2, 0)
 
 
-@pytest.mark.quick("0.0-both-tcp", "60.0-up-udp")
+@pytest.mark.slow
 @second_paths
 @directions
 @pytest.mark.parametrize("resume_period", [0.0, 60.0])
@@ -127,6 +128,7 @@ def test_idle_session_changes_its_path_within_seconds(directions):
     net.run_until(lambda: net.path == TCP, limit=FAILOVER_SECONDS)
 
 
+@pytest.mark.quick("up")
 @directions
 def test_members_of_a_group_open_one_new_session_to_change_their_transport(directions):
     net = Paths({DIRECT: 0.01, TCP: 0.02})
@@ -139,6 +141,7 @@ def test_members_of_a_group_open_one_new_session_to_change_their_transport(direc
     assert net.changes == ["connected", "reconnected"] * 2
 
 
+@pytest.mark.quick("udp")
 @second_paths
 def test_session_opens_once_if_the_first_accept_is_lost(second):
     net = Paths({DIRECT: 0.01, second: 0.012})
@@ -172,7 +175,7 @@ def test_nodes_that_leave_a_working_path_do_not_chase_each_other(moving):
     assert net.moves <= 3
 
 
-@pytest.mark.quick("1")
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_heavy_loss_on_both_paths_loses_no_sample(seed):
     net = Paths({DIRECT: 0.05, TCP: 0.05}, seed, loss=0.3)

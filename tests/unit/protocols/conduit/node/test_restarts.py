@@ -36,6 +36,7 @@ def start_flow(net, source, sink):
     return lambda sample: source.write(publisher, sample)
 
 
+@pytest.mark.quick("60 s-multicast")
 @pytest.mark.parametrize("group", GROUPS)
 @pytest.mark.parametrize("lease", [5.0, 60.0, 0.0], ids=["5 s", "60 s", "for ever"])
 def test_a_subscriber_that_restarts_inside_its_lease_gets_data_within_two_seconds(lease, group):
@@ -58,6 +59,7 @@ def test_a_subscriber_that_restarts_inside_its_lease_gets_data_within_two_second
     assert source.peers == {sink.peer_id}
 
 
+@pytest.mark.quick("for ever-a copy each")
 @pytest.mark.parametrize("group", GROUPS)
 @pytest.mark.parametrize("lease", [5.0, 60.0, 0.0], ids=["5 s", "60 s", "for ever"])
 def test_publisher_that_restarts_within_its_lease_delivers_within_two_seconds(lease, group):

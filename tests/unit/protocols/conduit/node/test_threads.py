@@ -157,6 +157,7 @@ def test_an_expired_peer_is_kept_until_its_receiver_is_done(pool, blocking_handl
     assert one.listener.changes == ["connected", "disconnected"]
 
 
+@pytest.mark.slow
 def test_receiver_and_writer_threads_deliver_samples_once_and_in_order():
     net = SimNet()
     one, two = net.start("one", lease=0.0), net.start("two", lease=0.0)

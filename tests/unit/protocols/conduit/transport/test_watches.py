@@ -84,6 +84,7 @@ async def test_cancelled_wait_leaves_no_callback():
         each.discard.assert_called_once_with(each.add.call_args.args[0])
 
 
+@pytest.mark.quick("loss-barrier-in the window", "loss-barrier-blocked")
 @pytest.mark.parametrize("samples", [1, 25], ids=["in the window", "blocked"])
 @pytest.mark.parametrize("barrier", [False, True], ids=["receipt", "barrier"])
 @pytest.mark.parametrize("ending", ["acknowledgement", "loss"])

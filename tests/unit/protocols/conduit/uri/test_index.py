@@ -92,6 +92,7 @@ def plant() -> UriIndex[int]:
     return index
 
 
+@pytest.mark.quick("what ends so", "nearly")
 @pytest.mark.parametrize(
     ("query", "found", "max_tested"),
     [

@@ -76,6 +76,7 @@ def test_pattern_matching_is_symmetric(first: str, second: str):
     assert matches(first, second) is matches(second, first)
 
 
+@pytest.mark.slow
 @given(ANY)
 def test_a_pattern_matches_itself(pattern: str):
     assert matches(pattern, pattern)

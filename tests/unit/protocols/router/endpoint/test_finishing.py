@@ -99,6 +99,7 @@ async def test_end_awaits_a_missing_ack_only_for_a_message_of_its_own_process(do
     assert list(map(type, inbox.events)) == [OutcomeUnknown]
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("has_sender_ended", [False, True])
 @scenario()
 async def test_local_messages_that_a_manual_ack_handler_has_taken_are_stored(domain, has_sender_ended):

@@ -94,6 +94,7 @@ async def test_stalled_recipient_lets_one_message_pass_and_has_an_alarm_until_it
     assert (draining.done(), alarm_names(domain)) == (True, [])
 
 
+@pytest.mark.slow
 @either_place
 @scenario()
 async def test_recipient_that_is_stalled_for_hours_still_gets_one_message_in_each_interval(domain, is_local):

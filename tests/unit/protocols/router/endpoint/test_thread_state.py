@@ -75,6 +75,7 @@ class Subject:
         return [*self.handled, *(message.name for message in self.thread.queue.messages())]
 
 
+@pytest.mark.quick("ordinary-FINISHING", "manual_ack-MOVING", "send-only-DRAINING", "send-only-ENDED")
 @each_state
 @each_kind
 @scenario()
@@ -110,6 +111,7 @@ async def test_thread_takes_the_messages_that_its_state_accepts_and_the_others_a
         confirmed.cancel()
 
 
+@pytest.mark.quick("ordinary-ENDED", "manual_ack-FINISHING")
 @each_state
 @each_kind
 @scenario()
