@@ -3,13 +3,14 @@
 import asyncio
 import os
 import signal
+import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import wait
 from contextlib import contextmanager, suppress
 
 from forebay.client.errors import ClientError
-from forebay.client.main_import import skips_worker
+from forebay.client.main_import import check_may_receive, ends_main_import
 from forebay.client.running_loop import running_loop
 from forebay.client.secret import Endpoint, choose_host
 from forebay.client.settings import ConsumeSettings
@@ -83,8 +84,9 @@ def run_worker(
         SystemExit: Ctrl-C interrupted the shutdown. The jobs return to the queue, and the process ends within two
             seconds.
     """
-    if skips_worker():  # before any thread starts, which a fork server's children would lack
-        return
+    if ends_main_import(sys._getframe(1)):
+        return  # The import is complete, so the handler's process pool works without a main guard.
+    check_may_receive("a worker")
     _check_context()
     if isinstance(address, Endpoint):
         tls = tls or address.tls

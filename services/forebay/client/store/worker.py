@@ -23,7 +23,7 @@ from typing import Self
 
 from forebay.client.errors import ClientError, ClosedError, InvalidMessageError
 from forebay.client.inbox import Inbox
-from forebay.client.main_import import skips_worker
+from forebay.client.main_import import check_may_receive
 from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.error_texts import describe_exception
@@ -174,8 +174,8 @@ class Worker:
         self._earlier_cancellations = self._running.cancelling() if self._running else 0
         self._end_signal.future()
         try:
-            if not skips_worker():
-                await self._consume()
+            check_may_receive("a worker")
+            await self._consume()
         except Exception as error:
             self._end_signal.set(error)
             raise

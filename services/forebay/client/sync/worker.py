@@ -11,6 +11,7 @@ from time import monotonic
 from typing import Self
 
 from forebay.client.errors import ClientError, ClosedError
+from forebay.client.main_import import check_may_receive
 from forebay.client.store.worker import Worker
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
 from forebay.client.sync.end_future import EndFuture
@@ -77,6 +78,7 @@ class SyncWorker:
         """
         if self._ended is not None:
             raise ClosedError("a worker runs only once: create another")
+        check_may_receive("a worker")  # here, because the import can end before the other thread starts it
         self._ended = asyncio.run_coroutine_threadsafe(self._run(), LOOP.get())
         _PROGRAM_END.watch_children()
         _RUNNING.add(self)
