@@ -5,11 +5,11 @@ passes through pandas.
 """
 
 import warnings
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    import pyarrow as pa
+    import pyarrow as pa  # type: ignore[import-untyped]
     from pyspark.sql import DataFrame, GroupedData
     from pyspark.sql.types import StructType
 
@@ -22,7 +22,7 @@ def hide_pandas_warning() -> None:
     warnings.filterwarnings("ignore", "PySpark does not yet fully support pandas", FutureWarning)
 
 
-def map_in_arrow(frame: DataFrame, function: Callable[[Any], Iterable[Any]], schema: StructType | str) -> DataFrame:
+def map_in_arrow(frame: DataFrame, function: Callable[[Any], Iterator[Any]], schema: StructType | str) -> DataFrame:
     """Return `frame.mapInArrow(function, schema)`."""
     hide_pandas_warning()
     return frame.mapInArrow(function, schema)
