@@ -67,13 +67,15 @@ def run(
     sys.setswitchinterval(SWITCH_SECONDS)
     import_structlog_without_rich()
     try:
-        configure_logs("info", "json")
-        work = operate(read_settings(settings), own_namespace(), parse_address(http))
-        quieten_kopf()
-        uvloop.run(work)
+        start = operate  # runs the lazy import, which needs the extra
     except ModuleNotFoundError as error:
         typer.echo(f"Error: {error.name} is not installed. {install_hint('operator')}", err=True)
         sys.exit(1)
+    try:
+        configure_logs("info", "json")
+        work = start(read_settings(settings), own_namespace(), parse_address(http))
+        quieten_kopf()
+        uvloop.run(work)
     except (OperatorError, ForebayError) as error:
         typer.echo(f"Error: {error}", err=True)
         sys.exit(1)
