@@ -90,4 +90,8 @@ class Trials:
             try:
                 return collection.run(limits, number, self._limit(self._import_seconds))
             except CollectionError:
-                return [Result(next(iter(limits)), "failed")]
+                pass
+        # This raises the error again if the mutant is not its cause.
+        with Collection(arguments, len(self._mutants)) as control:
+            control.run({}, None, UNMUTATED_SECONDS)
+        return [Result(next(iter(limits)), "failed")]
