@@ -29,6 +29,7 @@ from support.outfeed.server import OutfeedServer
 from support.peers.valkey import run_valkey
 from support.router.server import RouterProcess
 from support.store.server import StoreServer
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.slow
 
@@ -139,7 +140,7 @@ async def assert_queue_is_empty(server):
     assert not queue.status.messages
 
 
-@each_program
+@pytest.mark.parametrize("program", long_except(["store", "router"], PROGRAMS, "a further example that reconnects"))
 @each_language
 async def test_example_outlasts_a_restart_with_a_new_ca_and_stops_on_sigterm(
     examples, language, program, server, tmp_path
