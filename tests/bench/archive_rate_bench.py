@@ -1,4 +1,6 @@
-"""An archive's start and its steady rate, apart: `python -m bench.archive_rate_bench [ROWS]` in tests/.
+"""An archive's start and its steady rate, apart.
+
+    make bench NAME=archive-rate ARGS='[ROWS]'
 
 The start is a whole job that archives one message, from its command to its exit. The steady rate is that of
 `table_bench`, in a session that has archived before. CPU time includes the driver, the JVM and its workers, but not

@@ -1,4 +1,6 @@
-"""How much of a job's work stays on the driver: `python -m bench.driver_share_bench [ROW...]` in tests/.
+"""How much of a job's work stays on the driver.
+
+    make bench NAME=driver-share ARGS='[ROW...]'
 
 Each row runs at two sizes, with two executor processes. A share is of the CPU time of all Python processes, without
 the driver's start.

@@ -1,4 +1,6 @@
-"""What a Spill's `durability` costs a publisher if a sync takes 2 ms: `python -m bench.durability_bench` in tests/.
+"""What a Spill's `durability` costs a publisher if a sync takes 2 ms.
+
+    make bench NAME=durability
 
 A ConduitNode stores JSON readings in a durable subscription. The settings take turns, and each figure is a median.
 """

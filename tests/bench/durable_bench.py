@@ -1,4 +1,6 @@
-"""The CPU time of a node and its Valkey for each durable sample: `python -m bench.durable_bench [CASE...]` in tests/.
+"""The CPU time of a node and its Valkey for each durable sample.
+
+    make bench NAME=durable ARGS='[CASE...]'
 
 Each publisher waits for one delivery at a time. To compare releases, set `NODE_CODE` to the `services` directory of
 another one, which only the node then runs.

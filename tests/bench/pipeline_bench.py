@@ -1,4 +1,6 @@
-"""The Spark pipeline on two cores: `python -m bench.pipeline_bench [ROWS]` in tests/.
+"""The Spark pipeline on two cores.
+
+    make bench NAME=pipeline ARGS='[ROWS]'
 
 It archives and replays messages of 200 bytes with three headers: 200,000, or 2,000,000 with SCALE=10. The rivals are
 the jobs and the Store of the last release, and plain gRPC and pyarrow scripts. A first run with a tenth of the messages

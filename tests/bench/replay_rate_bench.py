@@ -1,4 +1,6 @@
-"""A replay's steady rate, without Spark's start: `python -m bench.replay_rate_bench [ROWS]` in tests/.
+"""A replay's steady rate, without Spark's start.
+
+    make bench NAME=replay-rate ARGS='[ROWS]'
 
 It replays the messages of `pipeline_bench` from a Delta table, in a session that has replayed before. The rival is the
 plain script of `pipeline_bench`. Each figure is the median of three runs, after a first one. The row `-cpu` includes

@@ -1,4 +1,6 @@
-"""Rereading a table as a stream: `python -m bench.reread_bench [ROWS]` in tests/.
+"""Rereading a table as a stream.
+
+    make bench NAME=reread ARGS='[ROWS]'
 
 A new query with the source `forebay.table` reads ten million orders, on one and on two cores. Its time runs from
 `load` to the end of the query. The rival is `spark.read.parquet` on the same files. Both read all columns into Spark's

@@ -1,4 +1,6 @@
-"""What compact-spill frees and costs on two cores: `python -m bench.spark_bench [ROW...]` in tests/.
+"""What compact-spill frees and costs on two cores.
+
+    make bench NAME=spark ARGS='[ROW...]'
 
 A real service writes each backlog twice, with 15,000 and 150,000 messages, or ten times as many with SCALE=10. One copy
 is delivered as it is. The other is packed, grows by a hundredth, is packed again, and is then delivered.

@@ -1,4 +1,6 @@
-"""Typed tables: `python -m bench.table_bench [ROWS]` in tests/.
+"""Typed tables.
+
+    make bench NAME=table ARGS='[ROWS]'
 
 It archives 100,000 JSON or protobuf orders (times SCALE) into five typed columns, in a Spark session that has done so
 before, as that of a continuous job has.

@@ -15,7 +15,7 @@ from functools import cache
 BASE_BYTES = 64 << 20
 """The least memory that is set aside for the program, which is the interpreter and the libraries.
 
-The documented capacities are calculated with it. A process measures its actual size; see `set_program_bytes`.
+A process measures its actual size; see `set_program_bytes`.
 """
 MAX_PROGRAM_SHARE = 0.75
 """The largest fraction of a limit that is set aside for the program, so that the workload always gets some memory."""
