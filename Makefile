@@ -178,10 +178,10 @@ test-package: venv ## Install the distributions from wheels and git URLs outside
 	$(BIN)/pytest tests/package $(SELECTION)
 
 .PHONY: test-newest-tables
-test-newest-tables: venv ## Run the quick tests of the tables with the newest libraries that forebay-spark allows
+test-newest-tables: venv ## Run the unit tests of the tables with the newest libraries that forebay-spark allows
 	echo forebay-client | $(BIN)/uv pip install --quiet --python $(BIN)/python --upgrade --target $(VENV)/newest \
 		--requirements spark/pyproject.toml --excludes -
-	PYTHONPATH="$(abspath $(VENV))/newest" $(TESTS_quick) tests/unit/spark
+	PYTHONPATH="$(abspath $(VENV))/newest" FEW_EXAMPLES=1 $(BIN)/pytest --numprocesses $(QUICK_WORKERS) -m 'not long' tests/unit/spark
 
 ##@ Optional installations
 
