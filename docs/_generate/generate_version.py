@@ -13,7 +13,7 @@ IMAGE = r"/forebay(?:-spark)?:"
 PREFIXES = {
     "services/pyproject.toml": r'^version = "',
     "services/forebay/__init__.py": r'^__version__ = "',
-    "services/forebay/common/mixed_installation.py": r'^VERSION = "',
+    "services/forebay/runtime/mixed_installation.py": r'^VERSION = "',
     "spark/pyproject.toml": r'^version = "|"forebay-client==',
     "uv.lock": r'^name = "forebay"\nversion = "',
     "charts/forebay/Chart.yaml": r'^version: |^appVersion: "',

@@ -12,6 +12,6 @@ Read `application` first, then `reconcile.reconciler` and `reconcile.service`. T
 - Run: one execution of a Compaction or a ScheduledBackup.
 """
 
-from forebay.common.mixed_installation import report_mixed_installation
+from forebay.runtime.mixed_installation import report_mixed_installation
 
 report_mixed_installation()

@@ -3,7 +3,7 @@
 import os
 import signal
 
-from forebay.common.mixed_installation import report_mixed_installation
+from forebay.runtime.mixed_installation import report_mixed_installation
 
 TERMINATED = 128 + signal.SIGTERM
 

@@ -15,7 +15,7 @@ from forebay.common.command_errors import (
     UnreachableError,
     ValkeyError,
 )
-from forebay.common.mixed_installation import is_mixed_installation
+from forebay.runtime.mixed_installation import is_mixed_installation
 lazy from forebay.api import ApiError, ManifestError
 lazy from forebay.common.errors import ForebayError, ServiceError, UnavailableError
 
