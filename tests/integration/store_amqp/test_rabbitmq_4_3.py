@@ -20,7 +20,7 @@ async def queue_with_a_job(server, connect, version, arguments):
     return channel
 
 
-@pytest.mark.slow
+@pytest.mark.quick("4.3.5-arguments2-31")
 @pytest.mark.parametrize(
     ("version", "arguments", "expected"),
     [
