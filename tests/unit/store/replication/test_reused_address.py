@@ -4,14 +4,11 @@ import asyncio
 from dataclasses import replace
 from types import SimpleNamespace
 
-import pytest
-
 from support.store.simulation.world import scenario
 
 REFUSED = "refused a call for another pod"
 
 
-@pytest.mark.slow
 @scenario
 async def test_mirror_refuses_the_stream_of_another_mirror_and_keeps_its_own(world):
     gone, other = world.mirrors()
