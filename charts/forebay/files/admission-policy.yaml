@@ -19,12 +19,6 @@ matchConstraints:
 variables:
 - name: spec
   expression: 'has(object.spec) ? dyn(object.spec) : dyn({})'
-- name: applied
-  expression: '(has(dyn(object.metadata).annotations) && "kubectl.kubernetes.io/last-applied-configuration" in dyn(object.metadata).annotations
-    ? string(dyn(object.metadata).annotations["kubectl.kubernetes.io/last-applied-configuration"]) : '''')'
-- name: owned
-  expression: 'has(dyn(object.metadata).managedFields) ? dyn(object.metadata).managedFields.filter(entry, entry.operation
-    == ''Apply'' && has(entry.fieldsV1) && ''f:spec'' in entry.fieldsV1).map(entry, entry.fieldsV1[''f:spec'']) : []'
 - name: ignored
   expression: '(has(dyn(object.metadata).annotations) && "forebay.dev/ignore-warnings" in dyn(object.metadata).annotations
     ? string(dyn(object.metadata).annotations["forebay.dev/ignore-warnings"]) : '''').split('','').map(field, field.trim())'
@@ -33,15 +27,6 @@ validations:
     && variables.spec.mirrors == 1 && !(has(variables.spec.minInSyncReplicas)))
   messageExpression: '"Store/" + string(object.metadata.name) + ": spec.minInSyncReplicas: is not set, so a primary that has
     lost its only mirror confirms alone; set spec.mirrors to 2, or set it to 1 to keep publishing on one volume"'
-- expression: request.kind.kind != "Store" || "spec.mqtt.backlogOverflow" in variables.ignored || !((has(variables.spec.listeners)
-    && has(variables.spec.listeners.mqtt) || has(variables.spec.listeners) && has(variables.spec.listeners.mqtts) || has(variables.spec.listeners)
-    && has(variables.spec.listeners.ws) || has(variables.spec.listeners) && has(variables.spec.listeners.wss)) && (!(has(variables.spec.mqtt)
-    && has(variables.spec.mqtt.backlogOverflow)) || has(variables.spec.mqtt) && has(variables.spec.mqtt.backlogOverflow) &&
-    variables.spec.mqtt.backlogOverflow == "BlockPublishers") && (variables.applied != '' || size(variables.owned) > 0) &&
-    !(variables.applied.contains("\"backlogOverflow\":") || variables.owned.exists(fields, "f:mqtt" in fields && "f:backlogOverflow"
-    in fields["f:mqtt"])))
-  messageExpression: '"Store/" + string(object.metadata.name) + ": spec.mqtt.backlogOverflow: is not set, so abandoned sessions
-    can hold up publishers; set it to TrimOffline, or to BlockPublishers to drop nothing"'
 - expression: request.kind.kind != "Store" || "spec.restoreFrom.allowEmpty" in variables.ignored || !(has(variables.spec.restoreFrom)
     && has(variables.spec.restoreFrom.allowEmpty) && variables.spec.restoreFrom.allowEmpty == true && !(has(variables.spec.restoreFrom)
     && has(variables.spec.restoreFrom.backup)))

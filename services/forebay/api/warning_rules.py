@@ -6,21 +6,9 @@
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from forebay.api.conditions import (
-    APPLIED,
-    LAST_APPLIED,
-    AllOf,
-    AnyOf,
-    Condition,
-    Equals,
-    Has,
-    Lists,
-    Not,
-    Unchosen,
-)
+from forebay.api.conditions import AllOf, Condition, Equals, Has, Lists, Not
 from forebay.api.kinds import SERVICE_KINDS
 from forebay.api.v1alpha1 import Resource
-from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.api.violations import Violation
 
 IGNORE_WARNINGS = "forebay.dev/ignore-warnings"
@@ -45,15 +33,8 @@ class WarningRule(NamedTuple):
 def warnings_of(resource: Resource, rules: Iterable[WarningRule]) -> Iterator[Violation]:
     """Yield the warnings that apply to a resource, except those that its annotation silences."""
     ignored = [field.strip() for field in resource.metadata.annotations.get(IGNORE_WARNINGS, "").split(",")]
-    lacks_record = resource.metadata.generation and not resource.metadata.annotations.get(LAST_APPLIED)
     for rule in rules:
-        if rule.kind != resource.kind or f"spec.{rule.field}" in ignored or not rule.condition.holds(resource):
-            continue
-        if lacks_record and APPLIED in rule.condition.cel:
-            problem = rule.problem.replace("is not set", "has its default")
-            hint = f"The cluster does not show whether you chose the default; if you did, {how_to_ignore(rule.field)}"
-            yield rule._replace(problem=problem, remedy=f"{rule.remedy}. {hint}").violation
-        else:
+        if rule.kind == resource.kind and f"spec.{rule.field}" not in ignored and rule.condition.holds(resource):
             yield rule.violation
 
 
@@ -71,10 +52,6 @@ def _empty_start(kind: str) -> WarningRule:
         f"is true, so a mistyped location starts the {kind} without its data",
         f"remove it once the first backup exists, or {how_to_ignore(field)}",
     )
-
-
-def _any_listener(names: Iterable[str]) -> Condition:
-    return AnyOf(*(Has(f"listeners.{name}") for name in names))
 
 
 def _custom_certificate(kind: str) -> Iterator[WarningRule]:
@@ -95,13 +72,6 @@ DEFAULTS = (
         AllOf(Equals("mirrors", 1), Not(Has("minInSyncReplicas"))),
         "is not set, so a primary that has lost its only mirror confirms alone",
         "set spec.mirrors to 2, or set it to 1 to keep publishing on one volume",
-    ),
-    WarningRule(
-        "Store",
-        "mqtt.backlogOverflow",
-        AllOf(_any_listener(MQTT_LISTENERS), Unchosen("mqtt.backlogOverflow", "BlockPublishers")),
-        "is not set, so abandoned sessions can hold up publishers",
-        "set it to TrimOffline, or to BlockPublishers to drop nothing",
     ),
     _empty_start("Store"),
     _empty_start("Outfeed"),

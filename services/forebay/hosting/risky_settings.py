@@ -1,13 +1,12 @@
 """Finds risky settings in manifests, by the rules of `forebay.api.warning_rules` and by comparing resources."""
 
-from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
 from forebay.api import Manifests, Violation
 from forebay.api.anonymous_listeners import anonymous_listeners
-from forebay.api.conditions import AllOf, Unchosen
+from forebay.api.conditions import AllOf
 from forebay.api.device_keys import read_device_keys
 from forebay.api.inheritance import apply_defaults
 from forebay.api.quantities import format_size
@@ -77,13 +76,8 @@ class _Checker:
         self._secrets = manifests.secrets
         self._spills = {spill.identity[1:]: spill for spill in manifests.of(Spill)}
         self._outfeeds = {outfeed.identity[1:]: outfeed for outfeed in manifests.of(Outfeed)}
-        self._peers: defaultdict[tuple[str, str], list[Peerfeed]] = defaultdict(list)
-        for peer in manifests.of(Peerfeed):
-            self._peers[peer.metadata.namespace, peer.spec.outfeed_ref.name].append(peer)
 
     def check(self, resource: Resource) -> Iterator[Violation]:
-        if isinstance(resource, Outfeed):
-            yield from warnings_of(resource, _unlimited_backlog(resource, self._peers[resource.identity[1:]]))
         if isinstance(resource, Peerfeed) and resource.spec.target:
             namespace = resource.metadata.namespace
             outfeed = self._outfeeds.get((namespace, resource.spec.outfeed_ref.name))
@@ -144,15 +138,3 @@ def _unreachable_threshold(compaction: Compaction, spill: Spill | None) -> Itera
         problem = f"{format_size(size)} cannot be reached in the {format_size(memory)} of Spill {spill.metadata.name}"
         effect = f"so packing starts only when it is {FILLING_PERCENT}% full"
         yield Violation(("spec", "threshold", "size"), f"{problem}, {effect}: set it to about a tenth of that memory")
-
-
-def _unlimited_backlog(outfeed: Outfeed, peers: Sequence[Peerfeed]) -> Iterator[WarningRule]:
-    effect = "stop the feed to all peers" if len(peers) > 1 else "fill the volume, which stops the intake"
-    for peer in peers:
-        backlog = apply_defaults(peer, outfeed)[0].spec.backlog
-        if backlog.enabled and not (backlog.max_article_bytes or backlog.max_bytes or backlog.max_age):
-            field = "storage.whenFull"
-            problem = f"is not set, so the unlimited backlog of {peer.metadata.name} can {effect}"
-            remedy = "set it to drop-oldest, or to refuse to drop nothing"
-            yield WarningRule("Outfeed", field, Unchosen(field, "refuse"), problem, remedy)
-            return

@@ -17,6 +17,7 @@ from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.processes import Running
+from support.common.risky_manifests import BUCKET
 
 pytestmark = pytest.mark.slow
 
@@ -140,16 +141,16 @@ async def test_up_apply_and_sighup_warn_about_an_unchosen_default(tmp_path):
     ports = {"grpc": free_port(), "health": free_port(), "mqtt": free_port()}
     file = tmp_path / "store.yaml"
     options = "-f", file, "--data", tmp_path / "data"
-    warning = "Warning: Store/main: spec.mqtt.backlogOverflow: is not set"
-    write()
+    warning = "Warning: Store/main: spec.minInSyncReplicas: is not set"
+    write(mirrors=1)
     async with started("up", *options, "--no-console") as up:
         await eventually(lambda: warning in up.process.log.read_text(), within=180)
         applied = await forebay("apply", *options)
         assert (applied.status, applied.err.count(warning)) == (0, 1)
-        write(mirrors=1)
+        write(mirrors=1, restoreFrom=BUCKET | {"allowEmpty": True})
         up.process.send(signal.SIGHUP)
-        await eventually(lambda: "Store/main: spec.minInSyncReplicas: is not set" in up.process.log.read_text())
-    assert up.process.log.read_text().count("spec.mqtt.backlogOverflow") == 1
+        await eventually(lambda: "Store/main: spec.restoreFrom.allowEmpty: is true" in up.process.log.read_text())
+    assert up.process.log.read_text().count("spec.minInSyncReplicas: is not set") == 1
 
 
 async def test_sighup_does_not_apply_the_defaults_again(tmp_path):

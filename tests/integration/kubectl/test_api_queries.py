@@ -15,6 +15,7 @@ from forebay.common.security.certificates import CertificateDirectory
 from integration.kubectl.command import Result
 from integration.kubectl.conftest import condition, operator_labels, pod_spec
 from support.common.eventually import eventually
+from support.common.risky_manifests import BUCKET
 from support.kube.access import program
 
 pytestmark = pytest.mark.slow
@@ -43,6 +44,7 @@ async def hub(namespace):
     rule = {"principal": f"inn.{namespace.name}.client.forebay", "methods": ["Offer"]}
     gone = {"kind": "Outfeed", "name": "old", "uid": "1234"}
     outfeed = {"spillRef": {"name": "main"}, "clients": ["inn"], "access": [rule]}
+    outfeed["restoreFrom"] = BUCKET | {"allowEmpty": True}
     peer = {"outfeedRef": {"name": "hub"}, "hosts": ["news.example.com"]}
     refused = condition("Ready", "False", "Refused", "spec.port: is taken")
     await namespace.resource("Spill", "main", READY, spec={"url": "redis://redis.example"}, services=[gone])
@@ -55,7 +57,7 @@ async def hub(namespace):
 
 async def test_status_command_prints_problems_before_the_resource_tree(read, hub):
     status, out, err = read("status", "-n", hub.name)
-    assert (status, err.split(": ")[:3]) == (0, ["Warning", "Outfeed/hub", "spec.storage.whenFull"])
+    assert (status, err.split(": ")[:3]) == (0, ["Warning", "Outfeed/hub", "spec.restoreFrom.allowEmpty"])
     notice, _, _, problem, step, _, title, _, *rows = out.splitlines()
     assert notice.startswith("Operator: not found in the cluster; ")
     assert problem == "Peerfeed/west: Ready is False (Refused): spec.port: is taken"

@@ -45,9 +45,9 @@ def backup(**spec):
     return manifest("ScheduledBackup", targetRef={"kind": "Store", **MAIN}, schedule="0 3 * * *", **BUCKET, **spec)
 
 
-def mqtt_store(name="main", **spec):
-    """Return a Store that is warned about `mqtt.backlogOverflow`, whose default Kubernetes fills in."""
-    return manifest("Store", name, listeners={"mqtt": {}}, **spec)
+def risky_store(name="main", **spec):
+    """Return a Store that is warned about `minInSyncReplicas`."""
+    return manifest("Store", name, mirrors=1, **spec)
 
 
 def risks(values):
@@ -56,7 +56,6 @@ def risks(values):
     return cluster_risks(Manifests(tuple(each.resource for each in parsed)))
 
 
-LIMITED = {"backlog": {"maxArticleBytes": "1GB"}}
 COMPANY = {"secretRef": MAIN}
 SERVICES = [*map(manifest, ("Store", "Router", "Announcer", "ConduitNode")), *outfeed(), shovel("jobs", queue="done")]
 REPLACED = {"tls": COMPANY, "serverNames": ["mq.example.com"]}
@@ -69,16 +68,13 @@ CASES = [
     ([manifest("Store", restoreFrom=BUCKET | {"allowEmpty": True})], ["restoreFrom.allowEmpty"]),
     ([manifest("Store", restoreFrom=BUCKET)], []),
     ([queue(maxLength=5, deliveryLimit=3), policy(maxLength=5, deliveryLimit=3)], []),
-    (outfeed(LIMITED, {}), ["storage.whenFull"]),
-    (outfeed({}), ["storage.whenFull"]),
-    (outfeed({}, {}, defaults=LIMITED), []),
-    (outfeed({}, {}, storage={"whenFull": "refuse"}), []),
+    (outfeed({}, {}), []),
     (outfeed(restoreFrom=BUCKET | {"allowEmpty": True}), ["restoreFrom.allowEmpty"]),
     ([shovel("shop::orders")], []),
     ([archive()], []),
     ([backup()], []),
     ([manifest("Store", mirrors=1)], ["minInSyncReplicas"]),
-    ([manifest("Store", listeners={"ws": {}})], ["mqtt.backlogOverflow"]),
+    ([manifest("Store", listeners={"ws": {}})], []),
     ([manifest("ConduitNode"), manifest("Announcer")], []),
 ]
 """Manifests, and the fields that they are warned about."""

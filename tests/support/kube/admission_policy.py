@@ -1,15 +1,13 @@
 """Compares the warnings of the chart's admission policy with those of `forebay validate`."""
 
-import json
 from contextlib import asynccontextmanager
 
 from forebay.api import Manifests
-from forebay.api.conditions import LAST_APPLIED, with_server_side_record
 from forebay.api.manifests import read_object
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS
 from forebay.hosting.risky_settings import cluster_risks
 from support.common.eventually import eventually
-from support.common.risky_manifests import CASES, mqtt_store
+from support.common.risky_manifests import CASES, risky_store
 from support.kube.helm_chart import render
 
 MANIFESTS = [manifest for manifests, _ in CASES for manifest in manifests]
@@ -20,7 +18,7 @@ async def policy_installed(apiserver, server):
     bodies = [each for each in render({"applyWarnings": True}) if each["kind"].startswith("ValidatingAdmission")]
     apiserver.admin.apply(*bodies)
     try:
-        await eventually(lambda: server.dry_run(mqtt_store(), server_side=True)[1], within=120, every=0.2)
+        await eventually(lambda: server.dry_run(risky_store(), server_side=True)[1], within=120, every=0.2)
         yield
     finally:
         apiserver.admin.kubectl("delete", *(f"{each['kind']}/{each['metadata']['name']}" for each in bodies))
@@ -41,14 +39,11 @@ async def check_policy(apiserver, server):
     async with policy_installed(apiserver, server):
         for manifest in MANIFESTS:
             expected = validated(manifest)
-            stored, warnings = server.dry_run(annotated(manifest, {LAST_APPLIED: json.dumps(manifest)}))
-            assert warnings == expected == validated(stored), manifest
-            stored, warnings = server.dry_run(manifest, server_side=True)
-            assert warnings == expected == validated(with_server_side_record(stored)), manifest
-            stored, warnings = server.dry_run(manifest)
-            assert warnings == [each for each in validated(stored) if "has its default" not in each], manifest
+            for server_side in False, True:
+                stored, warnings = server.dry_run(manifest, server_side=server_side)
+                assert warnings == expected == validated(stored), manifest
             seen += expected
-        silenced = annotated(mqtt_store(), {IGNORE_WARNINGS: "spec.tls, spec.mqtt.backlogOverflow"})
+        silenced = annotated(risky_store(), {IGNORE_WARNINGS: "spec.tls, spec.minInSyncReplicas"})
         assert server.dry_run(silenced, server_side=True)[1] == []
     for rule in (*DEFAULTS, *EXPOSURES):
         assert any(each.startswith(rule.kind) and each.endswith(str(rule.violation)) for each in seen), rule.violation

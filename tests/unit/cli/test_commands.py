@@ -95,11 +95,11 @@ def test_validate_warns_about_a_listener_on_loopback(forebay, tmp_path):
     ("spec", "fields"),
     [
         ({}, []),
-        ({"listeners": {"ws": {}}}, ["spec.mqtt.backlogOverflow"]),
-        ({"listeners": {"ws": {}}, "mqtt": {"backlogOverflow": "BlockPublishers"}}, []),
+        ({"listeners": {"ws": {}}}, []),
+        ({"mirrors": 1}, ["spec.minInSyncReplicas"]),
     ],
 )
-def test_validate_warns_about_mqtt_defaults_that_were_not_chosen(forebay, tmp_path, spec, fields):
+def test_validate_warns_only_about_risky_defaults(forebay, tmp_path, spec, fields):
     head = {"apiVersion": "forebay.dev/v1alpha1", "kind": "Store", "metadata": {"name": "main"}}
     (tmp_path / "store.yaml").write_text(json.dumps(head | {"spec": spec}))
     warnings = json.loads(forebay("validate", "-f", tmp_path, "-o", "json")[1])["warnings"]

@@ -5,7 +5,6 @@ import re
 import pytest
 import yaml
 
-from forebay.api.conditions import LAST_APPLIED, with_server_side_record
 from forebay.api.v1alpha1 import API_VERSION, KINDS
 from forebay.api.warning_rules import IGNORE_WARNINGS
 from forebay.cli.manifests.importers import import_files
@@ -15,10 +14,11 @@ from forebay.hosting.host_options import HostOptions
 from forebay.hosting.risky_settings import MAX_SHOWN, summarize, unchosen_defaults
 from support.common.environment import CHECKOUT
 from support.common.risky_manifests import (
+    BUCKET,
     CASES,
     manifest,
-    mqtt_store,
     risks,
+    risky_store,
 )
 
 SNIPPET = re.compile(r"^ *```yaml[^\n]*\n(.*?)^ *```|<<'END'\n(.*?)^END", re.MULTILINE | re.DOTALL)
@@ -36,42 +36,14 @@ def test_only_a_default_that_applies_and_was_not_chosen_is_reported(values, fiel
 
 
 def test_annotation_silences_only_the_fields_that_it_lists():
-    value = mqtt_store(mirrors=1)
-    value["metadata"]["annotations"] = {IGNORE_WARNINGS: "spec.tls, spec.mqtt.backlogOverflow"}
+    value = risky_store(restoreFrom=BUCKET | {"allowEmpty": True})
+    value["metadata"]["annotations"] = {IGNORE_WARNINGS: "spec.tls, spec.restoreFrom.allowEmpty"}
     assert [risk.violation.field for risk in risks([value])] == ["spec.minInSyncReplicas"]
 
 
-@pytest.mark.parametrize(
-    ("applied", "fields"),
-    [("", ["spec.mqtt.backlogOverflow"]), ('{"spec":{"mqtt":{"backlogOverflow":"BlockPublishers"}}}', [])],
-    ids=["default", "stated"],
-)
-def test_default_that_the_api_server_has_filled_in_is_not_a_choice(applied, fields):
-    value = mqtt_store(mqtt={"backlogOverflow": "BlockPublishers"})
-    value["metadata"] |= {"generation": 1, "annotations": {LAST_APPLIED: applied}}
-    assert [risk.violation.field for risk in risks([value])] == fields
-
-
-@pytest.mark.parametrize(
-    ("operation", "owned", "problems"),
-    [
-        ("Apply", "f:backlogOverflow", []),
-        ("Apply", "f:publishPresence", ["is not set"]),
-        ("Update", "f:backlogOverflow", ["has its default"]),
-    ],
-    ids=["stated", "default", "no record"],
-)
-def test_server_side_apply_records_a_stated_default(operation, owned, problems):
-    value = mqtt_store(mqtt={"backlogOverflow": "BlockPublishers"})
-    entry = {"operation": operation, "fieldsV1": {"f:spec": {"f:mqtt": {owned: {}}}}}
-    value["metadata"] |= {"generation": 1, "managedFields": [entry]}
-    found = risks([with_server_side_record(value)])
-    assert [str(risk.violation).partition(": ")[2].partition(",")[0] for risk in found] == problems
-
-
 def test_summary_counts_the_warnings_that_it_omits():
-    lines = summarize(risks([mqtt_store(f"main-{number}") for number in range(MAX_SHOWN + 2)]))
-    assert lines[0].startswith("Store/main-0: spec.mqtt.backlogOverflow: is not set")
+    lines = summarize(risks([risky_store(f"main-{number}") for number in range(MAX_SHOWN + 2)]))
+    assert lines[0].startswith("Store/main-0: spec.minInSyncReplicas: is not set")
     assert lines[MAX_SHOWN:] == ["2 more; `forebay validate` lists them all"]
 
 

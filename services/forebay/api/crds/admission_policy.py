@@ -2,7 +2,6 @@
 
 from typing import Any
 
-from forebay.api.conditions import LAST_APPLIED
 from forebay.api.crds.cel import literal
 from forebay.api.kinds import GROUP, RESOURCE_KINDS, VERSION
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS, WarningRule
@@ -23,8 +22,6 @@ def admission_policy() -> dict[str, Any]:
     variables = {
         # One policy serves several kinds, so the fields of a spec cannot be type-checked.
         "spec": "has(object.spec) ? dyn(object.spec) : dyn({})",
-        "applied": _annotation(LAST_APPLIED),
-        "owned": _server_side_fields(),
         "ignored": f"{_annotation(IGNORE_WARNINGS)}.split(',').map(field, field.trim())",
     }
     return {
@@ -38,12 +35,6 @@ def admission_policy() -> dict[str, Any]:
 def _annotation(name: str) -> str:
     annotations = "dyn(object.metadata).annotations"
     return f"(has({annotations}) && {literal(name)} in {annotations} ? string({annotations}[{literal(name)}]) : '')"
-
-
-def _server_side_fields() -> str:
-    entries = "dyn(object.metadata).managedFields"
-    is_apply = "entry.operation == 'Apply' && has(entry.fieldsV1) && 'f:spec' in entry.fieldsV1"
-    return f"has({entries}) ? {entries}.filter(entry, {is_apply}).map(entry, entry.fieldsV1['f:spec']) : []"
 
 
 def _validation(rule: WarningRule) -> dict[str, str]:

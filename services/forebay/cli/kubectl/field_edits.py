@@ -8,7 +8,6 @@ import json
 from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
 
-from forebay.api.conditions import LAST_APPLIED
 from forebay.cli.errors import CliError
 from forebay.cli.kubectl.cluster import PLURALS
 from forebay.cli.kubectl.errors import KubectlError
@@ -16,6 +15,7 @@ from forebay.cli.kubectl.kubectl import REQUEST_TIMEOUT, Body, Kubectl
 from forebay.cli.kubectl.objects import Resource
 
 DISOWN_ATTEMPTS = 3
+LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 class Field(NamedTuple):

@@ -6,7 +6,6 @@ from itertools import groupby
 from typing import Any
 
 from forebay.api import Manifests, read_objects
-from forebay.api.conditions import with_server_side_record
 from forebay.cli.kubectl.cluster import Inventory, inventory
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.notices import Notice, operator_notices, service_notices, unexplained_problems
@@ -53,7 +52,7 @@ def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
 
 def audit(found: Inventory, branches: Sequence[Branch]) -> list[Risk]:
     """Run the risk checks of `forebay validate`, and return their warnings about the resources in `branches`."""
-    parsed = read_objects([with_server_side_record(resource.body) for resource in found.resources])
+    parsed = read_objects([resource.body for resource in found.resources])
     manifests = Manifests(tuple(reading.resource for reading in parsed if reading.resource))
     resources = (branch.resource for root in branches for branch in root.walk())
     shown = {(resource.kind, resource.namespace, resource.name) for resource in resources}
