@@ -137,6 +137,10 @@ class ServingStore:
         yield from self.broker.set_aside.degradations()
         yield from self.broker.route_owners.problems()
 
+    def warnings(self) -> Iterator[Degradation]:
+        """Yield a warning for each virtual host whose MQTT backlogs have used half of their space."""
+        yield from (Degradation("BacklogSpaceFilling", problem) for problem in self.mqtt.space.filling.values())
+
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
         """Return the factory that creates a connection's protocol handler, for each listener name."""
         amqp = partial(AmqpConnection, self.broker, self._amqp_routes)

@@ -17,8 +17,8 @@ def bodies(count):
     return [b"%050d" % number for number in range(count)]
 
 
-async def publish(core, topic, *contents):
-    outcomes = await core.publish(topic, *contents)
+async def publish(core, topic, *contents, **fields):
+    outcomes = await core.publish(topic, *contents, **fields)
     await core.mqtt.sessions.dispatcher.catch_up()
     return set(outcomes)
 

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:30609666ab75a4fb7f9c6d181e49b41922bc8c7a1b4ea265b16d94c19ba828e3
+    forebay.dev/checksum: sha256:818b6837d9a02c5e3a0fd4e3ee7eecabe9cc8986b6c4ea8bdaadd5c3b212a487
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2085,15 +2085,16 @@ spec:
                     maximum: 100000
                     default: 10000
                   maxSessionMessages:
-                    description: Maximum number of unsent messages per session or shared subscription. Beyond it, the oldest
-                      are dropped.
+                    description: 'Maximum number of unsent messages per session or shared subscription. Beyond it, the oldest
+                      are dropped. Default: no limit. With `backlogOverflow: TrimOffline`, and for messages with QoS 0, the
+                      default is 100,000.'
                     type: integer
                     minimum: 1
                     maximum: 10000000
-                    default: 100000
                   maxSessionBytes:
-                    description: Maximum size of the unsent messages of a session or shared subscription. Beyond it, the oldest
-                      are dropped.
+                    description: 'Maximum size of the unsent messages of a session or shared subscription. Beyond it, the
+                      oldest are dropped. Default: no limit. With `backlogOverflow: TrimOffline`, and for messages with QoS
+                      0, the default is 128MiB.'
                     anyOf:
                     - type: integer
                     - type: string
@@ -2104,7 +2105,6 @@ spec:
                     - rule: 'type(self) == int ? self >= 1024 && self <= 1099511627776 : [quantity(self.replace(''KB'', ''k'').replace(''B'',
                         ''''))].all(size, !size.isLessThan(quantity(''1024'')) && !size.isGreaterThan(quantity(''1099511627776'')))'
                       message: expected 1KiB to 1TiB, as a number with a unit, e.g. 10MB or 16MiB
-                    default: 128MiB
                   maxInflightMessages:
                     description: Maximum number of unacknowledged messages for a client that states no Receive Maximum, such
                       as any MQTT 3 client. A change applies to new connections. A low value, such as 20, spreads the backlog
@@ -2115,7 +2115,8 @@ spec:
                     default: 1000
                   maxBacklogBytes:
                     description: Maximum total size of the messages that wait for delivery to all MQTT sessions. A message
-                      counts once, even if several sessions wait for it. Beyond this size, `backlogOverflow` applies.
+                      counts once, even if several sessions wait for it. Beyond this size, `backlogOverflow` applies. With
+                      `BlockPublishers`, the queues of shared subscriptions count too.
                     anyOf:
                     - type: integer
                     - type: string
@@ -2183,8 +2184,6 @@ spec:
                   ignoreUnknownLogins: false
                   maxSessionExpiry: 7d
                   maxSubscriptions: 10000
-                  maxSessionMessages: 100000
-                  maxSessionBytes: 128MiB
                   maxInflightMessages: 1000
                   maxBacklogBytes: 1GiB
                   backlogOverflow: BlockPublishers

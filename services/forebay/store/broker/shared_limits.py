@@ -2,10 +2,10 @@
 
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from math import inf
 from typing import Protocol
 
 from forebay.api.v1alpha1 import MqttSettings
+from forebay.api.v1alpha1.store import UNLIMITED
 from forebay.common.errors import UnavailableError
 from forebay.store.broker.declared_queues import DeclaredQueues
 from forebay.store.broker.queue import Queue
@@ -50,7 +50,7 @@ class _Group:
 class SharedLimits:
     """Sets the length limits of the queues of MQTT shared subscriptions.
 
-    Each queue gets the limits of one MQTT session plus an allowance. The allowance is set to the queue's backlog when
+    Each queue gets the limits of one MQTT session, if any, plus an allowance. That is set to the queue's backlog when
     the queue starts and when a subscriber joins or leaves, so that these events drop no messages.
 
     The allowance never grows beyond the permitted burst size plus the unacknowledged messages. Otherwise a subscriber
@@ -109,7 +109,7 @@ class SharedLimits:
 
     @property
     def _burst(self) -> int:
-        limit = self._owner.settings.max_session_messages
+        limit, _ = self._owner.settings.session_limits
         return max(limit, min(BURST_FACTOR * limit, MAX_BURST))
 
     def _apply(self, group: _Group, joining: int = 0) -> None:
@@ -121,11 +121,15 @@ class SharedLimits:
         if not group.is_measured:
             self._measure(spec.name, queue.live)
             group.is_measured = True
-        settings = self._owner.settings
+        max_count, max_bytes = self._owner.settings.session_limits
         count, size = SHARE.read(self._table, spec.name)
         is_connected = len(queue.live.dispatcher.consumers) + joining > 0
-        max_length = max(count + settings.max_session_messages, self._burst if is_connected else 0)
-        spec = replace(spec, max_length=max_length, max_bytes=size + settings.max_session_bytes)
+        max_length = max(count + max_count, self._burst if is_connected else 0)
+        spec = replace(
+            spec,
+            max_length=None if max_count == UNLIMITED else max_length,
+            max_bytes=None if max_bytes == UNLIMITED else size + max_bytes,
+        )
         if spec != queue.spec:
             with suppress(UnavailableError):
                 queue.change(spec)
@@ -139,7 +143,7 @@ class SharedLimits:
         size = depth.ready_bytes + depth.unacked_bytes
         if last := SHARE.get(self._table, name):
             count = min(count, max(last.messages, self._burst + depth.unacked))
-            size = min(size, max(last.size_bytes, self._owner.settings.max_session_bytes + depth.unacked_bytes))
+            size = min(size, max(last.size_bytes, self._owner.settings.session_limits[1] + depth.unacked_bytes))
         SHARE.put(self._table, name, Allowance(count, size))
 
     def admits_qos_0(self, name: str) -> bool:
@@ -156,7 +160,8 @@ class SharedLimits:
             return False
         spec = queue.spec
         backing = queue.live.core.backing
-        if 2 * len(backing) >= (spec.max_length or inf) or 2 * backing.octets >= (spec.max_bytes or inf):
+        max_count, max_bytes = self._owner.settings.qos_0_limits
+        if 2 * len(backing) >= (spec.max_length or max_count) or 2 * backing.octets >= (spec.max_bytes or max_bytes):
             self._owner.count_group_overflow(spec.name, 1)
             return False
         return True

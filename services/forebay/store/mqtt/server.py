@@ -69,7 +69,7 @@ class MqttServer:
         groups = SharedGroups(context, broker)
         feeds = Feeds(broker.topology.changed, self._find_session, context.quotas.sessions)
         self.context = context
-        self.space = BacklogSpace(context, feeds)
+        self.space = BacklogSpace(context, feeds, groups)
         self.admission = LogAdmission(self.space, self._check_retained)
         self.acknowledger = Acknowledger()
         self.refused = RefusedMessages(broker)
@@ -197,6 +197,7 @@ class MqttServer:
                 dispatcher.save_all()
                 dispatcher.log.work.set()  # It then notices a crash of its queue.
                 self.sessions.subscriptions.groups.limits.update()
+                self.space.count_groups()
                 await dispatcher.trimmer.run(everywhere=not turn % SAVES_PER_SWEEP)
                 for host, problem in self.space.full.items():
                     self.context.report("BACKLOG_SPACE_FULL", problem, host)

@@ -174,7 +174,7 @@ async def test_short_backlogs_get_a_margin_when_another_has_filled_the_space(cor
     for name in "abc":
         (await subscriber(core, name=name, pattern=name)).send(DISCONNECT)
     await core.publish("a", bytes(1000))
-    await core.until(lambda: "client IDs 'a'" in str(core.mqtt.space.full))
+    await core.until(lambda: "the client 'a'" in str(core.mqtt.space.full))
     assert await core.publish("b", bytes(100)) == [pb.OUTCOME_CONFIRMED]
     await core.mqtt.sessions.dispatcher.catch_up()
     assert await core.publish("c", b"x") == [pb.OUTCOME_REFUSED]
@@ -240,7 +240,7 @@ async def test_nearly_full_group_has_room_for_what_arrives_during_a_reconnect(co
 
 async def test_burst_of_a_connected_group_follows_a_changed_session_limit(core):
     await subscriber(core, pattern=GROUP)
-    assert core.hub.queue(GROUP_QUEUE).spec.max_length == 100_000
+    assert core.hub.queue(GROUP_QUEUE).spec.max_length is None
     configure(core, max_session_messages=5)
     await core.until(lambda: core.hub.queue(GROUP_QUEUE).spec.max_length == 50)
 

@@ -147,7 +147,7 @@ async def test_trimmed_message_is_no_longer_held_back(core, sender):
     await publish(sender, "A1", "A2", "a3", "a4")
     packet_id = await expect(worker, "A1")
     (session,) = (each for each in core.mqtt.sessions.dispatcher._sessions if each.subscriptions)
-    assert session.outbox.trim(2, 1 << 20) == 1
+    assert session.outbox.trim((2, 1 << 20), (2, 1 << 20)) == 1
     await publish(sender, "b1")
     await expect(worker, "b1")
     worker.send(PUBACK, packet_id)

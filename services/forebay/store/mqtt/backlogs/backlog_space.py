@@ -7,9 +7,11 @@ While that space is full, a new QoS 1 or 2 message is treated according to the s
   messages for all other devices.
 - Any other subscriber blocks the message. An MQTT publisher then waits, and a publisher that uses another protocol is
   refused.
+
+With `BlockPublishers`, the queue of a shared subscription has no limit of its own, so it counts as one such subscriber.
 """
 
-from collections.abc import Container
+from collections.abc import Callable, Container
 from functools import cache
 from typing import NamedTuple
 
@@ -23,12 +25,16 @@ from forebay.store.mqtt.backlogs.message_log import MessageLog
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.quotas import BacklogVerdict
 from forebay.store.mqtt.sessions.session import ClientSession
+from forebay.store.mqtt.sessions.shared_groups import SharedGroups
 from forebay.store.mqtt.wire.topics import swap_separators
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.pending_confirm import Full
+from forebay.store.queueing.queue_process import QueueProcess
 
 DISK_MARGIN = 0.1
 """Fraction by which a virtual host's undelivered MQTT messages may grow after its disk space is full."""
+MEMORY_SETTING, DISK_SETTING = "spec.memory.limit", "spec.mqtt.maxBacklogBytes"
 
 
 class Shortage(NamedTuple):
@@ -55,7 +61,7 @@ class Shortage(NamedTuple):
     @property
     def setting(self) -> str:
         """The path of the Store setting to raise in order to end this shortage."""
-        return "spec.memory.limit" if self.is_memory else "spec.mqtt.maxBacklogBytes"
+        return MEMORY_SETTING if self.is_memory else DISK_SETTING
 
 
 class BacklogSpace:
@@ -64,9 +70,15 @@ class BacklogSpace:
     Subscribers that are connected and keep up need no space, so they never make a message wait.
     """
 
-    def __init__(self, context: Context, feeds: Feeds) -> None:
+    def __init__(self, context: Context, feeds: Feeds, groups: SharedGroups) -> None:
         self.full: dict[str, str] = {}
         """The virtual hosts whose backlog space is full, each with a message that states the problem and remedy."""
+        self.filling: dict[str, str] = {}
+        """The same for the other virtual hosts that have used at least half of their space."""
+        self.group_bytes: dict[str, dict[str, int]] = {}
+        """The size of each shared subscription's queue at the last `count_groups`, by virtual host and queue name."""
+        self._group_totals: dict[str, int] = {}
+        self._groups = groups
         self._context = context
         self._feeds = feeds
         self._shortages: dict[str, list[Shortage]] = {}
@@ -88,6 +100,15 @@ class BacklogSpace:
         for host, weight in listed.items():
             self._memory.add(host, 0, log.feed_bytes[host] + int(rest * weight))
 
+    def count_groups(self) -> None:
+        """Measure the queues of the shared subscriptions, unless `TrimOffline` gives them limits of their own."""
+        self.group_bytes = {}
+        for queue in () if self._context.trims_offline() else self._groups.queues():
+            if queue.live:
+                sizes = self.group_bytes.setdefault(split(queue.spec.name)[0], {})
+                sizes[queue.spec.name] = queue.live.core.message_bytes
+        self._group_totals = {host: sum(sizes.values()) for host, sizes in self.group_bytes.items()}
+
     def stored_bytes(self, log: MessageLog, host: str) -> int:
         """Return the size of the messages that wait for a virtual host's MQTT sessions, counting each message once."""
         return max(0, log.sizes[host] - self._context.quotas.retained_bytes.counts[host])
@@ -103,7 +124,8 @@ class BacklogSpace:
         uncounted = log.index_bytes - self._memory.total_cost
         if self.full or abs(uncounted) > self._memory.margin or not self._memory.is_ample(abs(uncounted)):
             self._measure_memory(log, recovering, stopped)
-        if self.full or log.size_bytes >= self._disk.budget() * (1 - 2 * RESERVED_SHARE):
+        used = log.size_bytes + sum(self._group_totals.values())
+        if self.full or used >= self._disk.budget() * (1 - 2 * RESERVED_SHARE):
             self._measure_disk(log, recovering)
         return self._shortages
 
@@ -113,6 +135,20 @@ class BacklogSpace:
         self.count_memory(log)
         memory = self._memory.reserves().room(host) - 2 * self._memory.margin
         return self._disk.reserves().room(host), memory
+
+    def half_full(self, log: MessageLog) -> dict[str, str]:
+        """Return the virtual hosts that have used half of their space, but not all, with the setting to raise.
+
+        Call `count_memory` first.
+        """
+        self._count_disk(log)
+        found = {}
+        for quota, setting in (self._memory, MEMORY_SETTING), (self._disk, DISK_SETTING):
+            reserves = quota.reserves()
+            for host, used in quota.costs.items():
+                if self._disk.costs[host] and host not in self.full and used >= reserves.room(host):
+                    found[host] = setting
+        return found
 
     def _spare(self, host: str, used: int, recovering: Container[str]) -> float:
         return used * HYSTERESIS if host in self.full or host in recovering else 0
@@ -139,6 +175,8 @@ class BacklogSpace:
         self._disk.clear()
         for host in log.sizes:
             self._disk.add(host, 0, self.stored_bytes(log, host))
+        for host, size in self._group_totals.items():
+            self._disk.add(host, 0, size)
 
     def _measure_disk(self, log: MessageLog, recovering: Container[str]) -> None:
         self._count_disk(log)
@@ -154,10 +192,22 @@ class BacklogSpace:
 
     def problem(self, message: pb.Message) -> str:
         """Return the reason why there is no space for this QoS 1 or 2 message now, or "" if there is space."""
-        problem = self.full.get(split(message.exchange)[0], "")
-        return (
-            problem if problem and any(map(self._must_wait, self._matching(message.exchange, message.address))) else ""
-        )
+        host = split(message.exchange)[0]
+        groups = map(self._groups.queue, self._groups.matching(host, swap_separators(message.address)))
+        is_blocked = self._feeds_block(message) or any(map(self._group_blocks, groups))
+        return self.full.get(host, "") if is_blocked else ""
+
+    def _feeds_block(self, message: pb.Message) -> bool:
+        is_full = split(message.exchange)[0] in self.full
+        return is_full and any(map(self._must_wait, self._matching(message.exchange, message.address)))
+
+    def _group_blocks(self, queue: QueueProcess) -> bool:
+        host = split(queue.spec.name)[0]
+        if host not in self.full or host not in self.group_bytes or not queue.live:
+            return False
+        keeps_up = queue.consumer_count and not queue.ready_messages
+        size = queue.live.core.message_bytes
+        return not keeps_up and any(not s.is_memory and size >= s.left for s in self._shortages.get(host, ()))
 
     def _must_wait(self, feed: Feed[ClientSession]) -> bool:
         keeps_up = feed.first == feed.end and len(feed.online) == feed.members
@@ -173,21 +223,32 @@ class BacklogSpace:
     def _matching(self, exchange: str, address: str) -> list[Feed[ClientSession]]:
         return self._feeds.matching(split(exchange)[0], swap_separators(address))
 
+    def _refuse(self, incoming: IncomingBatch, admission: Admission, blocks: Callable[[pb.Message], bool]) -> None:
+        """Refuse the messages that `blocks` selects, except those of MQTT publishers, which have waited for space."""
+        messages = incoming.messages
+        refused = {}
+        for at in admission.kept:
+            if not (messages.publisher.is_trusted and messages.read[at].HasField("mqtt")):
+                message = pb.Message.FromString(incoming.contents[at])
+                if (problem := self.full.get(split(message.exchange)[0])) and blocks(message):
+                    refused[at] = Full(problem)
+        if refused:
+            admission.refuse(refused)
+
+    def review_group(self, incoming: IncomingBatch, queue: QueueProcess, admission: Admission) -> None:
+        """Refuse a batch's messages for `queue` if it belongs to a shared subscription that has no space for them."""
+        if queue.spec.name in self._groups.names and self._group_blocks(queue):
+            self._refuse(incoming, admission, lambda _: True)
+
     def review(self, incoming: IncomingBatch, admission: Admission) -> None:
         """Update `admission`, which says which messages of a published batch the MQTT message log accepts.
 
-        A message is refused if there is no space to keep it for its subscribers. This does not apply to MQTT
-        publishers, because they have already waited for space. For a gRPC publisher, also record which messages no
-        session will store.
+        A message is refused if there is no space to keep it for its subscribers. For a gRPC publisher, also record
+        which messages no session will store.
         """
         messages = incoming.messages
         if self.full:
-            is_trusted = messages.publisher.is_trusted
-            foreign = (at for at in admission.kept if not (is_trusted and messages.read[at].HasField("mqtt")))
-            if refused := {
-                at: why for at in foreign if (why := self.problem(pb.Message.FromString(incoming.contents[at])))
-            }:
-                admission.refuse(refused)
+            self._refuse(incoming, admission, self._feeds_block)
         if not messages.publisher.learns_if_unstored:
             return
 

@@ -25,12 +25,15 @@ class LogAdmission:
     def review(self, incoming: IncomingBatch, admitted: Admitted) -> None:
         """Apply the MQTT limits on undelivered and retained messages to a batch before it is stored.
 
-        `admitted` says which messages each destination queue accepts. This updates the entry for the MQTT message log.
+        `admitted` says which messages each destination queue accepts. This updates the entries of the MQTT
+        message log and of shared subscriptions.
         """
         for queue, admission in admitted:
             if queue.spec.name == MQTT_LOG:
                 self._space.review(incoming, admission)
                 self._review_retained(incoming, admission)
+            elif self._space.full:
+                self._space.review_group(incoming, queue, admission)
 
     def _review_retained(self, incoming: IncomingBatch, admission: Admission) -> None:
         read = incoming.messages.read

@@ -180,11 +180,12 @@ class Outbox:
             self.held_back.discard(delivery)
         return delivery
 
-    def trim(self, max_count: int, max_bytes: int) -> int:
-        """Drop the session's oldest unsent messages beyond these limits, and return their number.
+    def trim(self, limits: tuple[int, int], qos_0_limits: tuple[int, int]) -> int:
+        """Drop the session's oldest unsent messages beyond a count and a size, and return their number.
 
-        Messages with QoS 0 are dropped first.
+        Messages with QoS 0 are dropped first, and have their own limits, which may be lower.
         """
+        max_count, max_bytes = qos_0_limits
         count = self.backlog.count + len(self.transient) - max_count
         size = self.size_bytes - max_bytes
         dropped = 0
@@ -192,7 +193,8 @@ class Outbox:
             self._log.release(entry := self._take_transient().entry)
             size -= entry.size
             dropped += 1
-        return dropped + self.backlog.drop(count - dropped, size)
+        max_count, max_bytes = limits
+        return dropped + self.backlog.drop(self.backlog.count - max_count, self.backlog.size_bytes - max_bytes)
 
     @property
     def weight(self) -> int:

@@ -72,9 +72,7 @@ class Trimmer:
         outbox = session.outbox
         if outbox.has_unsent:
             self._dropped(session, "expired", outbox.backlog.drop_expired(self._context.now_ms))
-            self._dropped(
-                session, "session-limit", outbox.trim(settings.max_session_messages, settings.max_session_bytes)
-            )
+            self._dropped(session, "session-limit", outbox.trim(settings.session_limits, settings.qos_0_limits))
 
     async def run(self, *, everywhere: bool = False) -> None:
         """Apply the limits to the sessions that have new messages or, with `everywhere`, to all sessions.
@@ -82,10 +80,10 @@ class Trimmer:
         Then block or unblock publishers, depending on the space left.
         """
         log = self._log
-        settings = self._context.settings
+        max_count, max_bytes = self._context.settings.session_limits
         grown = self._feeds.grown
         self._feeds.grown = set()
-        is_long = log.count > settings.max_session_messages or log.size_bytes > settings.max_session_bytes
+        is_long = log.count > max_count or log.size_bytes > max_bytes
         due = {session for feed in grown for session in (feed.readers if is_long else feed.online)}
         for number, session in enumerate(list(self._sessions) if everywhere else due, 1):
             self.trim(session)
@@ -103,11 +101,10 @@ class Trimmer:
                 for shortage in shortages:
                     await self._trim_offline(host, shortage, partial(self._lacks, host, shortage))
             full = self._space.measure(log)
-        known = self._space.full
-        self._space.full = {
-            host: known[host] if host in known and not everywhere else self._describe(host, shortages[-1])
-            for host, shortages in full.items()
-        }
+        space = self._space
+        settings = {host: shortages[-1].setting for host, shortages in full.items()}
+        space.full = self._describe_all("full", settings, {} if everywhere else space.full)
+        space.filling = self._describe_all("half full", space.half_full(log), {} if everywhere else space.filling)
 
     def has_offline_backlog(self, host: str) -> bool:
         """Return whether a virtual host has an offline MQTT session with messages that could be dropped."""
@@ -164,14 +161,20 @@ class Trimmer:
         dropped += outbox.backlog.drop(excess, 0) if weigh is _messages else outbox.backlog.drop(0, excess)
         self._dropped(session, "offline-limit", dropped)
 
-    def _describe(self, host: str, shortage: Shortage) -> str:
-        remedies = ["let its clients catch up", "delete their sessions", f"or raise {shortage.setting}"]
+    def _describe_all(self, state: str, settings: dict[str, str], known: dict[str, str]) -> dict[str, str]:
+        """Describe the backlogs of each virtual host in `settings`, which has the setting that gives it more space."""
+        return {host: known.get(host) or self._describe(host, state, setting) for host, setting in settings.items()}
+
+    def _describe(self, host: str, state: str, setting: str) -> str:
+        sessions = [(_bytes(s), "client", s.key.client_id) for s in self._sessions if s.key.host == host]
+        groups = [(size, "queue", name) for name, size in self._space.group_bytes.get(host, {}).items()]
+        largest = nlargest(3, sessions + groups)
+        names = ", ".join(f"the {kind} {name!r:.80} ({size:,} bytes)" for size, kind, name in largest if size)
+        remedies = "let them catch up, delete them (`forebay store delete-session CLIENT`, `forebay store purge QUEUE`)"
         if not self._context.trims_offline():
-            remedies.insert(0, f"set spec.mqtt.backlogOverflow to {BacklogOverflow.TRIM_OFFLINE}")
-        largest = nlargest(3, (s for s in self._sessions if s.key.host == host), key=_bytes)
-        names = ", ".join(f"{session.key.client_id!r:.60}" for session in largest)
-        problem = f"the MQTT backlogs of the virtual host {host!r} are full"
-        return f"{problem}: {', '.join(remedies)}; the largest have the client IDs {names}"
+            remedies += f", set spec.mqtt.backlogOverflow to {BacklogOverflow.TRIM_OFFLINE}"
+        problem = f"the MQTT backlogs of the virtual host {host!r} are {state}"
+        return f"{problem}, and the largest belong to {names}: {remedies}, or raise {setting}"
 
     def limit_memory(self) -> None:
         """Drop unsent QoS 0 messages if all sessions together keep more of them in memory than is allowed.

@@ -35,7 +35,8 @@ class BacklogRoom:
         outbox = session.outbox
         count = outbox.backlog.count + self._messages[session] + is_unsent
         size_bytes = outbox.size_bytes + self._bytes[session] + size
-        if count > self._settings.max_session_messages or size_bytes > self._settings.max_session_bytes:
+        max_count, max_bytes = self._settings.session_limits
+        if count > max_count or size_bytes > max_bytes:
             problem = f"the backlog of the client {session.key.client_id!r} is full"
             return f"{problem}: raise spec.mqtt.maxSessionMessages or maxSessionBytes"
         disk = size if is_first else 0

@@ -34,6 +34,7 @@ class SharedGroups:
         A shared subscription is active while it has subscribers, or is kept for a grace period in case one returns.
         """
         self.limits = broker.shared_limits(context)
+        self.queue = broker.queue
         self._context = context
         self._broker = broker
         self._queues = broker.queues
@@ -86,6 +87,10 @@ class SharedGroups:
         """Schedule an update of the length limits of all shared subscription queues, after new settings."""
         for name in self.names:
             self.limits.watch(name)
+
+    def queues(self) -> list[Queue]:
+        """Return the queues of the active shared subscriptions."""
+        return [self.queue(name) for name in self.names if name in self._queues.by_name]
 
     def matching(self, host: str, topic: str) -> list[str]:
         """Return the names of the queues of the shared subscriptions whose filters match a topic."""

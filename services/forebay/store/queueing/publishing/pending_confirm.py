@@ -26,6 +26,12 @@ class TooLarge(str):
     __slots__ = ()
 
 
+class Full(str):
+    """The reason for refusing a message only for lack of room. Its publisher may wait, and send it again."""
+
+    __slots__ = ()
+
+
 class Fault(str):
     """The reason for refusing a message that is invalid or not allowed."""
 
