@@ -83,6 +83,9 @@ def _queues(queues: Sequence[pb.QueueStatus]) -> Iterable[Metric]:
     stalled = [float(bool(queue.stall)) for queue in queues]
     documentation = "1 while the queue has messages and consumers, but makes no progress, else 0."
     yield ColumnMetric(f"{PREFIX}_queue_stalled", documentation, "gauge", series, stalled)
+    refusing = [float(bool(queue.full)) for queue in queues]
+    documentation = "1 while the queue keeps refusing messages because it is full, else 0."
+    yield ColumnMetric(f"{PREFIX}_queue_full", documentation, "gauge", series, refusing)
     paused = [float(queue.paused) for queue in queues]
     yield ColumnMetric(f"{PREFIX}_queue_paused", "1 while the queue is paused, else 0.", "gauge", series, paused)
     counters = [queue.counters for queue in queues]

@@ -42,3 +42,10 @@ async def events(server):
 async def crash(server):
     await server.kill()
     await server.start()
+
+
+async def wait_for_refusal(server, client_id):
+    async def is_refused():
+        return (client_id, "MESSAGE_REFUSED") in await events(server)
+
+    await eventually(is_refused)

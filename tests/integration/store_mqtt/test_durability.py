@@ -7,7 +7,15 @@ from contextlib import closing
 
 import pytest
 
-from integration.store_mqtt.calls import call, configure, crash, queued, wait_for_drops, wait_for_metric
+from integration.store_mqtt.calls import (
+    call,
+    configure,
+    crash,
+    queued,
+    wait_for_drops,
+    wait_for_metric,
+    wait_for_refusal,
+)
 from integration.store_mqtt.clients import PUBACK, PUBCOMP, PUBREC, PUBREL, Paho, Raw
 from support.backup.round_trip import clone
 from support.common.eventually import eventually
@@ -203,7 +211,10 @@ async def test_refused_qos_2_messages_are_stored_when_they_are_repeated_in_any_o
     await server.applied()
     for name in "abcd":
         (sender := raw(name)).publish("plant", name.encode(), 2)
-        assert bool(sender.read()) == (name == "a")
+        if name == "a":
+            sender.expect(PUBREC)
+        else:
+            await wait_for_refusal(server, name)
     server.queue("readings", bindings=["plant.#"])
     await server.stop()
     await server.start()

@@ -2,9 +2,18 @@
 
 import asyncio
 
+import paho.mqtt.client as mqtt
 import pytest
 
-from integration.store_mqtt.calls import call, configure, events, queued, wait_for_drops, wait_for_metric
+from integration.store_mqtt.calls import (
+    call,
+    configure,
+    events,
+    queued,
+    wait_for_drops,
+    wait_for_metric,
+    wait_for_refusal,
+)
 from integration.store_mqtt.clients import CONNACK, DISCONNECT, PING, PUBACK, PUBREC, packet, string
 from support.common.eventually import eventually
 
@@ -119,17 +128,40 @@ async def test_expired_message_is_neither_delivered_nor_retained(server, paho, r
     await wait_for_drops(server, "expired", 1)
 
 
-async def test_full_queue_refuses_by_code_or_closes_and_a_qos_2_retry_makes_no_duplicate(server, paho, raw):
+async def test_full_queue_refuses_by_code_or_holds_and_a_qos_2_retry_makes_no_duplicate(server, paho, raw):
     server.queue("small", bindings=["plant.#"], maxLength=1, overflow="RejectPublish")
     await server.applied()
     assert [paho().publish("plant", payload) for payload in "12"] == [0, 0x97]
-    sender = raw("device")
-    sender.publish("plant", b"3", 2)
-    assert (sender.read(), await queued(server, "small")) == (None, [b"1"])
+    raw("device").publish("plant", b"3", 2)
+    await wait_for_refusal(server, "device")
     sender = raw("device")
     sender.publish("plant", b"3", 2, flags=8)
+    assert await queued(server, "small") == [b"1"]
     sender.expect(PUBREC)
     assert (await queued(server, "small"), await queued(server)) == ([b"3"], [b"1", b"2", b"3"])
+
+
+async def test_device_with_twenty_large_messages_waits_for_longer_than_its_keep_alive(server):
+    server.queue("small", bindings=["plant.#"], maxLength=0)
+    await server.applied()
+    device, connections = mqtt.Client(mqtt.CallbackAPIVersion.VERSION2, "device"), []
+    device.on_connect = lambda *_: connections.append(1)
+    device.will_set("plant", b"offline")
+    device.connect("127.0.0.1", server.mqtt_port, keepalive=2)
+    device.loop_start()
+    try:
+        await eventually(lambda: connections)
+        payloads = [bytes([number]) * 10_000 for number in range(20)]
+        sent = [device.publish("plant", payload, qos=1) for payload in payloads]
+        await wait_for_refusal(server, "device")
+        await asyncio.sleep(9)  # More than four times the keep-alive, after which a blocked client is disconnected.
+        server.queue("small", bindings=["plant.#"])
+        await server.applied()
+        await eventually(lambda: all(each.is_published() for each in sent))
+    finally:
+        device.disconnect()
+        device.loop_stop()
+    assert (connections, await queued(server), await queued(server, "small")) == ([1], payloads, payloads)
 
 
 async def raise_alarm(server):

@@ -16,6 +16,7 @@ STORE = Ref("Store", "n", "main")
 
 def test_stall_that_the_store_reports_is_the_state_of_its_queue():
     assert queue_item(STORE, pb.QueueStatus(state=pb.QUEUE_STATE_RUNNING, stall="no credit")).state == "stalled"
+    assert queue_item(STORE, pb.QueueStatus(state=pb.QUEUE_STATE_RUNNING, full="make room")).state == "full"
 
 
 def test_usage_includes_the_indexes_and_the_resident_memory():

@@ -153,13 +153,14 @@ async def publish_messages(
     retry_timeout: float,
     output: Output,
     reads_stdin: bool = False,
+    wait_for_room: bool = False,
 ) -> None:
     """Publish messages and print the outcome counts, also after an error or Ctrl-C.
 
     Raises `IncompleteError` if any was not stored.
     """
     async with connect(address, tls, retry_timeout=retry_timeout) as store:
-        publisher = store.publisher(identity.publisher, identity.first)
+        publisher = store.publisher(identity.publisher, identity.first, wait_for_room=wait_for_room)
         progress = showing_progress(
             lambda: f"{publisher.counts.confirmed} confirmed", typing=reads_stdin and os.isatty(0)
         )
@@ -168,8 +169,10 @@ async def publish_messages(
                 await _send_all(publisher, template, batches)
         except NotStoredError as error:
             _print_outcomes(publisher, str(error), output)
-            is_unrouted = error.confirm.outcome == pb.OUTCOME_UNROUTED
-            raise IncompleteError(str(error), await _routing_remedy(store, template) if is_unrouted else "") from error
+            remedy = _how_to_continue(publisher, identity.first) if error.confirm.full else ""
+            if error.confirm.outcome == pb.OUTCOME_UNROUTED:
+                remedy = await _routing_remedy(store, template)
+            raise IncompleteError(str(error), remedy) from error
         except (Exception, asyncio.CancelledError) as error:
             if sent := publisher.next_number - identity.first:
                 _print_outcomes(publisher, str(error) or "interrupted", output)
@@ -214,8 +217,12 @@ def _describe_progress(publisher: Publisher, sent: int, first: int) -> str:
     text = f"{Count(counts.confirmed + counts.duplicate, 'message was', 'messages were')} confirmed."
     if unknown := sent - sum(outcome_counts(counts).values()):
         text += f" The last {Count(unknown, 'that was', 'that were')} read may or may not be stored."
+    return f"{text} {_how_to_continue(publisher, first)}"
+
+
+def _how_to_continue(publisher: Publisher, first: int) -> str:
     options = shlex.join(["--publisher", publisher.name, *(["--first", str(first)] if first != 1 else [])])
-    return f"{text} To continue without duplicates, publish the same input with {options}."
+    return f"To continue without duplicates, publish the same input with {options}."
 
 
 def _print_outcomes(publisher: Publisher, problem: str, output: Output) -> None:

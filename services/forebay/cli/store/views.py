@@ -53,6 +53,8 @@ def _print_problems(queue: pb.QueueStatus) -> None:
     name = printable_line(queue.name)
     if queue.reason:
         echo_line(f"{name}: {queue.reason}")
+    if queue.full:
+        echo_line(f"{name}: {queue.full}")
     if queue.stall:
         echo_line(f"{name}: stalled: {queue.stall}")
     if queue.delivery_problem not in ("", queue.stall):
@@ -76,7 +78,7 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
     """
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
-    state = "stalled" if queue.stall else enum_name(_STATE, queue.state)
+    state = "stalled" if queue.stall else "full" if queue.full else enum_name(_STATE, queue.state)
     if queue.paused and queue.state == pb.QUEUE_STATE_RUNNING:
         state = "paused"
     return (queue.name, state, *gauges, queue.message_bytes, *counts)

@@ -98,7 +98,7 @@ class ConfirmWaiters:
             self._failed += confirm.count - claimed
             if confirm.reason == HELD_BACK:
                 self._held += confirm.count - claimed
-            self._may_arrive |= may_arrive
+            self._may_arrive |= may_arrive or confirm.may_arrive
             if self._first is None:
                 self._first, self._first_address = confirm, address
 

@@ -192,18 +192,17 @@ class PublishWindow:
         self._next_unbatched += count
         return request
 
-    def oldest_size(self) -> int:
-        """Return the size in bytes of the oldest message that the Store has not answered. It must have been sent."""
+    def oldest_content(self) -> bytes:
+        """Return the oldest message that the Store has not answered. It must have been sent."""
         request = self._requests[0]
-        return len(request.contents[self.settled - request.first])
+        return request.contents[self.settled - request.first]
 
     def oldest_address(self) -> str:
         """Return the routing key of the oldest unconfirmed message, or an empty string if it is unknown."""
         if not self._requests:
             return ""
-        request = self._requests[0]
         try:
-            return pb.Message.FromString(request.contents[self.settled - request.first]).address
+            return pb.Message.FromString(self.oldest_content()).address
         except DecodeError:
             return ""
 

@@ -26,6 +26,16 @@ class PublisherName:
         request.forwarding = forwarding
         return request.SerializeToString()
 
+    def resend_request(self, numbers: range, *, forwarding: bool) -> bytes:
+        """Return the start of a request that repeats the messages with these sequence numbers.
+
+        Only an owner claims the name for that call. Any other publisher could collide with its own stream.
+        """
+        if self._owner:
+            return self.request(forwarding=forwarding) + pb.PublishRequest(first=numbers.start).SerializeToString()
+        origin = pb.Origin(publisher=self.text, numbers=numbers)
+        return pb.PublishRequest(origin=origin, isolate_faults=True, forwarding=forwarding).SerializeToString()
+
     def outlasts(self, reason: str) -> bool:
         """Return whether an error's `reason` is a conflict over the publisher name that is worth retrying.
 

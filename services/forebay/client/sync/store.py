@@ -246,6 +246,7 @@ class SyncStore(SyncClient[Store]):
         message_id: str = "",
         retain: bool = False,
         timeout: Seconds | None = None,
+        wait_for_room: bool = False,
     ) -> None:
         """Publish one message, and wait until it is stored.
 
@@ -267,15 +268,20 @@ class SyncStore(SyncClient[Store]):
             message_id=message_id,
             retain=retain,
         )
-        self.publish_message(message, timeout=timeout)
+        self.publish_message(message, timeout=timeout, wait_for_room=wait_for_room)
 
-    def publish_message(self, message: pb.Message, *, timeout: Seconds | None = None) -> None:
+    def publish_message(
+        self, message: pb.Message, *, timeout: Seconds | None = None, wait_for_room: bool = False
+    ) -> None:
         """Publish an already built `Message`, and wait until it is stored. See `publish`.
 
         `timeout`, if given, overrides the client's default timeout.
         """
         seconds = self._timeout if timeout is None else as_seconds("timeout", timeout)
-        BlockingPublish(message).run(self._shared_publisher, seconds, self._describe_timeout)
+        if wait_for_room:
+            LOOP.run(lambda: self._connected().publish_message(message, timeout=seconds, wait_for_room=True), None)
+        else:
+            BlockingPublish(message).run(self._shared_publisher, seconds, self._describe_timeout)
 
     def _shared_publisher(self) -> Publisher:
         return self._connected()._shared_publisher()
@@ -346,6 +352,7 @@ class SyncStore(SyncClient[Store]):
         settings: PublishSettings | None = None,
         *,
         keep_key_order: bool = True,
+        wait_for_room: bool = False,
     ) -> None:
         """Publish messages in order, and wait until all are stored.
 
@@ -360,6 +367,7 @@ class SyncStore(SyncClient[Store]):
             settings: Batch, window and retry settings.
             keep_key_order: Pass False to store later messages even if an earlier one with their ordering key was
                 refused.
+            wait_for_room: If a queue is full, wait until it has room. The other queues get no second copy.
 
         Raises:
             NotStoredError: A message was unrouted or refused. The other messages are still stored, except those refused
@@ -367,7 +375,9 @@ class SyncStore(SyncClient[Store]):
                 the call at once.
         """
         publisher = self._call(
-            lambda store: store.publisher(name, first, settings, keep_key_order=keep_key_order).__aenter__()
+            lambda store: store.publisher(
+                name, first, settings, keep_key_order=keep_key_order, wait_for_room=wait_for_room
+            ).__aenter__()
         )
         try:
             for chunk in serialized_chunks(messages):

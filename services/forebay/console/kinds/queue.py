@@ -66,8 +66,8 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
     # Clients of different Stores can declare the same name.
     refer = store.sibling if is_resource(status) else store.part
     ref, state = refer(QUEUE.name, status.resource or status.name), enum_label(pb.QueueState, status.state)
-    if status.stall:
-        health, state = Health.WARNING, "stalled"
+    if status.stall or status.full:
+        health, state = Health.WARNING, "stalled" if status.stall else "full"
     elif status.paused and status.state == pb.QUEUE_STATE_RUNNING:
         health, state = Health.IDLE, "paused"
     return Item(ref, health, state, values, status, label=status.name)

@@ -20,6 +20,7 @@ from forebay.store.queueing.publishing.pending_confirm import (
     UNROUTED,
     ConfirmWindow,
     Fault,
+    Full,
     OutcomeRange,
     PendingConfirm,
 )
@@ -152,6 +153,8 @@ def to_confirm(run: OutcomeRange) -> pb.Confirm:
         confirm.too_large = run.outcome == TOO_LARGE
         confirm.code = run.reason.code if isinstance(run.reason, Fault) else 0
         confirm.forwarded = run.outcome == FORWARDED
+        confirm.full = run.outcome == REFUSED and isinstance(run.reason, Full)
+        confirm.may_arrive = run.may_arrive
     return confirm
 
 

@@ -143,5 +143,7 @@ def _response(outcomes: PendingConfirm) -> pb.SendResponse:
         outcome = pb.OUTCOME_FORWARDED if run.forwarded else run.outcome
         result = pb.SendResult(outcome=outcome, reason=run.reason, too_large=run.too_large, code=run.code)
         result.transient = run.transient
+        result.may_arrive = run.may_arrive
+        result.full = run.full
         response.results.extend([result] * run.count)
     return response

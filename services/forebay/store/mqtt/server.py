@@ -72,6 +72,8 @@ class MqttServer:
         self.space = BacklogSpace(context, feeds, groups)
         self.admission = LogAdmission(self.space, self._check_retained)
         self.acknowledger = Acknowledger()
+        self.read_ahead = 0
+        """Bytes of the received packets that wait, in all connections whose messages wait for room."""
         self.refused = RefusedMessages(broker)
         self.routes = Routes(context, broker.topology, groups)
         self._users_changed = True

@@ -305,10 +305,11 @@ class QueueHub:
         return (queue for uid, queue in self._queues.items() if uid not in self.unmanaged or queue in named)
 
     def check_progress(self) -> None:
-        """Sample the progress of every running queue, to detect stalls."""
+        """Sample the progress of every running queue, to detect stalls, and the end of its refusals."""
         for process in self._queues.values():
             if process.live:
                 process.live.dispatcher.check_progress()
+                process.live.refusals.problem()
 
     def unhealthy_queues(self) -> Sequence[pb.QueueStatus]:
         """Return the status of the queues that report a problem, such as a crash or lost messages."""

@@ -95,7 +95,7 @@ def refusal_reason(spec: QueueSpec, letters: int = 0) -> str:
         if limit is not None
     ]
     remedy = f"give its {Count(letters, 'dead letter')} a target," if letters else "consume from it"
-    return f"queue {spec.name} is full ({' and '.join(limits)}): {remedy} or raise its limit, then republish"
+    return f"queue {spec.name} is full ({' and '.join(limits)}): {remedy} or raise its limit"
 
 
 def oversize_reason(spec: QueueSpec, size: int) -> str:

@@ -69,6 +69,7 @@ from forebay.store.queueing.publishing.topology import Topology
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD, QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 from forebay.store.queueing.queue_status import QueueCounters
+from forebay.store.queueing.refusals import Refusals
 from forebay.store.queueing.selection.trace import Action
 from forebay.store.queueing.shedding import Shedder
 from forebay.store.queueing.spec import QueueSpec
@@ -215,6 +216,7 @@ class LiveQueue:
             lambda: self.dispatcher.redelivery,
             on_overflow=self._overflowed,
         )
+        self.refusals = Refusals(self.core, lambda: self._limiter.depth)
         self.dispatcher: DeliveryDispatcher = DeliveryDispatcher(
             self.core,
             self.dead_letters,
@@ -388,6 +390,8 @@ class LiveQueue:
     def _refuse(self, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         core = self.core
         core.counters.refused += len(admitted.refused)
+        if admitted.lacks_room:
+            self.refusals.note(incoming.sizes[admitted.lacks_room[0]], holds_up=admitted.holds_up)
         for position in admitted.oversized:
             confirm.note([position], TOO_LARGE, limits.oversize_reason(core.spec, incoming.sizes[position]))
         confirm.note(admitted.refused, REFUSED, admitted.reason)

@@ -195,7 +195,7 @@ class QueueProcess:
         error = UnavailableError(problem, reason="QUEUE_CRASHED", retry_after=RETRY_SECONDS)
         for consumer in [*live.dispatcher.consumers.all(), *live.dispatcher.holders]:
             consumer.fail(error)
-        live.end(f"queue {self.spec.name} crashed before the message was confirmed: publish it again")
+        live.end(f"queue {self.spec.name} crashed before the message was confirmed")
         if self.reason:
             async with self._restarting:
                 await self._flush_and_close(live)
@@ -322,7 +322,7 @@ class QueueProcess:
                 return live.admit(incoming, positions)
             except Exception as error:  # noqa: BLE001 - only this queue crashes
                 self._crash(live, error)
-        return Admission((), refused=positions, reason=self._unavailable().message, broken=True)
+        return Admission((), refused=positions, reason=self._refusal, broken=True)
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
         """Enqueue the messages of a batch that `admit` has just accepted.
@@ -337,7 +337,7 @@ class QueueProcess:
                 self._crash(live, error)
         lost = [*admitted.kept, *admitted.duplicates, *admitted.expired, *admitted.refused, *admitted.reused]
         lost += admitted.repeated or ()
-        confirm.note(lost, REFUSED, self._unavailable().message)
+        confirm.note(lost, REFUSED, self._refusal)
         return confirm.broken.update(lost)
 
     def record_sequences(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
@@ -685,6 +685,11 @@ class QueueProcess:
         live.crash(error)
         return self._unavailable()
 
+    @property
+    def _refusal(self) -> str:
+        """Why the queue takes no messages. It advises no retry, which could duplicate them in other queues."""
+        return self._unavailable().message.removesuffix(": try again")
+
     def _unavailable(self) -> UnavailableError:
         if self.reason:
             problem = f"queue {self.spec.name} crashed ({self.reason}) and is restarting: try again"
@@ -731,7 +736,7 @@ class QueueProcess:
             or counters.index_damage
             or counters.dead_letters_dropped
             or (self.live and (self.live.dead_letters.problem or self.live.dispatcher.problem))
-            or (self.live and self.live.dispatcher.stall)
+            or (self.live and (self.live.dispatcher.stall or self.live.refusals.problem()))
             or (self.live and self.live.deduplication.problem(self.live.core.now_ms))
             or (self.backing is not None and any(get_damage(self.backing)))
         )
@@ -767,6 +772,7 @@ class QueueProcess:
             status.dead_letter_problem = live.dead_letters.problem
             status.delivery_problem = live.dispatcher.problem
             status.stall = live.dispatcher.stall
+            status.full = live.refusals.problem()
             status.remembered_ids = live.deduplication.remembered_ids
             status.deduplication_problem = live.deduplication.problem(live.core.now_ms)
             status.claimed_by = live.claim.owner

@@ -22,6 +22,7 @@ from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.batch_routing import DELAYED, Admitted
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.pending_confirm import Full
 from forebay.store.tenancy.disk_relief import DiskRelief
 from forebay.store.tenancy.shortage import LOW, FreeSpace, Space
 from forebay.store.tenancy.undo_space import UndoSpace
@@ -202,5 +203,5 @@ class DiskShares:
         if refused := [at for at, host in hosts.items() if host in self.full]:
             admission.kept = [at for at, host in hosts.items() if host not in self.full]
             admission.refused = sorted([*admission.refused, *refused])
-            admission.reason = self.full[hosts[refused[0]]]
+            admission.reason = Full(self.full[hosts[refused[0]]])
         admission.host_full = True

@@ -110,7 +110,7 @@ async def test_publish_interrupted_by_a_queue_crash_is_refused_with_a_retry_hint
     source = RecordingPublisher(queues.hub)
     source.send([message("a", b"x")])
     assert await source.outcomes(1) == [REFUSED]
-    assert "publish it again" in source.confirms[0].reason
+    assert "crashed before the message was confirmed" in source.confirms[0].reason
     assert await queues.contents("good") == [b"x"]
 
 

@@ -131,5 +131,6 @@ async def test_full_virtual_host_costs_no_client_of_another_its_messages_with_qo
     ours, theirs = Mock(), Mock()
     ours.key.host, theirs.key.host = "/", "shop"
     space = Mock(measure=Mock(side_effect=[{"shop": [Mock()]}, {}]))
+    space.half_full.return_value = space.group_bytes = {}
     await Trimmer(core.mqtt.context, Mock(count=0, size_bytes=0), Mock(grown=()), space, [ours, theirs], Mock()).run()
     assert (ours.outbox.drop_transient.called, theirs.outbox.drop_transient.called) == (False, True)

@@ -53,8 +53,10 @@ async def test_message_is_not_acknowledged_if_the_previous_one_has_filled_the_qu
     peer = await connect(core)
     await peer.publish(QOS_1, b"1")
     peer.send(QOS_1, TOPIC + FIRST + b"2")
-    await core.until(peer.transport.is_closing)
+    await core.until(lambda: peer.client.refusals)
     assert (peer.transport.unread, await core.contents("orders")) == (b"", [b"1"])
+    await core.hub.queue("small").purge()
+    assert (await peer.receive(), await core.contents("orders")) == ((PUBACK, FIRST), [b"1", b"2"])
 
 
 async def test_message_that_can_never_fit_one_queue_reaches_the_others(core):
@@ -64,12 +66,10 @@ async def test_message_that_can_never_fit_one_queue_reaches_the_others(core):
     assert await core.contents("orders") == [bytes(50)]
 
 
-@pytest.mark.quick("reject-publish-50", "reject-publish-dlx-52")
 @pytest.mark.parametrize("head", [QOS_1, QOS_2])
-@pytest.mark.parametrize("overflow", ["reject-publish", "reject-publish-dlx"])
-async def test_resends_to_a_full_queue_do_not_multiply_in_others(core, head, overflow):
+async def test_resends_to_a_full_queue_that_dead_letters_do_not_multiply_in_others(core, head):
     configure(core, drop_refused_messages=True)
-    await bind_small_queue(core, max_length=1, overflow=overflow, dead_letter_exchange="")
+    await bind_small_queue(core, max_length=1, overflow="reject-publish-dlx", dead_letter_exchange="")
     await core.publish("orders", b"first")
     for _ in range(3):
         peer = await connect(core, clean=True)

@@ -41,7 +41,7 @@ def test_highest_ranked_outcome_wins_when_queues_disagree(notes):
     runs = list(batch.outcomes())
     assert codes(runs) == expected
     assert [run.first for run in runs] == [10 + sum(each.count for each in runs[:at]) for at in range(len(runs))]
-    assert all(before.outcome != after.outcome for before, after in itertools.pairwise(runs))
+    assert all(before[2:] != after[2:] for before, after in itertools.pairwise(runs))
 
 
 def test_pending_confirm_completes_after_its_last_waiter():

@@ -319,18 +319,22 @@ class SendResponse(_message.Message):
     def __init__(self, results: _Optional[_Iterable[_Union[SendResult, _Mapping]]] = ...) -> None: ...
 
 class SendResult(_message.Message):
-    __slots__ = ("outcome", "reason", "too_large", "code", "transient")
+    __slots__ = ("outcome", "reason", "too_large", "code", "transient", "may_arrive", "full")
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     TOO_LARGE_FIELD_NUMBER: _ClassVar[int]
     CODE_FIELD_NUMBER: _ClassVar[int]
     TRANSIENT_FIELD_NUMBER: _ClassVar[int]
+    MAY_ARRIVE_FIELD_NUMBER: _ClassVar[int]
+    FULL_FIELD_NUMBER: _ClassVar[int]
     outcome: Outcome
     reason: str
     too_large: bool
     code: int
     transient: bool
-    def __init__(self, outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ..., transient: _Optional[bool] = ...) -> None: ...
+    may_arrive: bool
+    full: bool
+    def __init__(self, outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ..., transient: _Optional[bool] = ..., may_arrive: _Optional[bool] = ..., full: _Optional[bool] = ...) -> None: ...
 
 class Origin(_message.Message):
     __slots__ = ("publisher", "numbers", "ordered")
@@ -351,7 +355,7 @@ class PublishResponse(_message.Message):
     def __init__(self, confirms: _Optional[_Iterable[_Union[Confirm, _Mapping]]] = ..., blocked: _Optional[str] = ...) -> None: ...
 
 class Confirm(_message.Message):
-    __slots__ = ("first", "count", "outcome", "reason", "too_large", "code", "forwarded", "transient", "held_keys")
+    __slots__ = ("first", "count", "outcome", "reason", "too_large", "code", "forwarded", "transient", "held_keys", "may_arrive", "full")
     FIRST_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
@@ -361,6 +365,8 @@ class Confirm(_message.Message):
     FORWARDED_FIELD_NUMBER: _ClassVar[int]
     TRANSIENT_FIELD_NUMBER: _ClassVar[int]
     HELD_KEYS_FIELD_NUMBER: _ClassVar[int]
+    MAY_ARRIVE_FIELD_NUMBER: _ClassVar[int]
+    FULL_FIELD_NUMBER: _ClassVar[int]
     first: int
     count: int
     outcome: Outcome
@@ -370,7 +376,9 @@ class Confirm(_message.Message):
     forwarded: bool
     transient: bool
     held_keys: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ..., forwarded: _Optional[bool] = ..., transient: _Optional[bool] = ..., held_keys: _Optional[_Iterable[int]] = ...) -> None: ...
+    may_arrive: bool
+    full: bool
+    def __init__(self, first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., reason: _Optional[str] = ..., too_large: _Optional[bool] = ..., code: _Optional[int] = ..., forwarded: _Optional[bool] = ..., transient: _Optional[bool] = ..., held_keys: _Optional[_Iterable[int]] = ..., may_arrive: _Optional[bool] = ..., full: _Optional[bool] = ...) -> None: ...
 
 class GetPublisherRequest(_message.Message):
     __slots__ = ("publisher",)
@@ -952,7 +960,7 @@ class BlockedKey(_message.Message):
     def __init__(self, key: _Optional[str] = ..., waiting: _Optional[int] = ..., seconds: _Optional[float] = ..., cause: _Optional[_Union[BlockedCause, str]] = ..., consumer: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "blocked_key_seconds", "remembered_ids", "deduplication_problem", "paused", "oldest_time")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "blocked_key_seconds", "remembered_ids", "deduplication_problem", "paused", "oldest_time", "full")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -988,6 +996,7 @@ class QueueStatus(_message.Message):
     DEDUPLICATION_PROBLEM_FIELD_NUMBER: _ClassVar[int]
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     OLDEST_TIME_FIELD_NUMBER: _ClassVar[int]
+    FULL_FIELD_NUMBER: _ClassVar[int]
     name: str
     uid: str
     state: QueueState
@@ -1023,7 +1032,8 @@ class QueueStatus(_message.Message):
     deduplication_problem: str
     paused: bool
     oldest_time: _timestamp_pb2.Timestamp
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., blocked_key_seconds: _Optional[float] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ..., paused: _Optional[bool] = ..., oldest_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+    full: str
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., blocked_key_seconds: _Optional[float] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ..., paused: _Optional[bool] = ..., oldest_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., full: _Optional[str] = ...) -> None: ...
 
 class EffectiveSetting(_message.Message):
     __slots__ = ("name", "value", "source")

@@ -265,6 +265,8 @@ class BacklogSpace:
 
         read = messages.read
         admission.passing = {
-            at for at in admission.kept if not (read[at].retain or is_kept(read[at].exchange, read[at].address))
+            at
+            for at in (*admission.kept, *admission.duplicates)
+            if not (read[at].retain or is_kept(read[at].exchange, read[at].address))
         }
         admission.forwarded = {at for at in admission.passing if is_heard(read[at].exchange, read[at].address)}

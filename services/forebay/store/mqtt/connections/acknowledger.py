@@ -7,9 +7,10 @@ from collections import deque
 from collections.abc import Callable
 
 from forebay.store.mqtt.connections.link import Link
+from forebay.store.mqtt.connections.routes import Envelope
 from forebay.store.mqtt.wire.packets import PUBACK
 
-_Waiting = tuple[Link, bytes, Callable[[int, int, str], None]]
+_Waiting = tuple[Link, bytes, Callable[[Envelope, int, bytes, str], None], Envelope, bytes]
 _HEADER = bytes([PUBACK, 2])
 
 
@@ -26,8 +27,8 @@ class Acknowledger:
         self.waiting: deque[_Waiting] = deque()
         """The published QoS 1 messages that have not been stored or refused yet, oldest first.
 
-        Each tuple has the publisher's connection, the packet identifier, and the function to call if the message is
-        refused.
+        Each tuple has the publisher's connection, the packet identifier, the function to call if the message is
+        refused, and the message's envelope and content.
         """
         self.finished = 0
         """The number of QoS 1 messages whose outcome has been handled so far."""
@@ -35,9 +36,9 @@ class Acknowledger:
     def confirm(self, count: int, refusal: str | None) -> None:
         """Send PUBACK for the next `count` messages, or refuse them if `refusal` gives a reason."""
         for _ in range(count):
-            link, packet_id, refuse = self.waiting.popleft()
+            link, packet_id, refuse, envelope, content = self.waiting.popleft()
             self.finished += 1
             if refusal is None:
                 link.reply(_HEADER + packet_id)
             else:
-                refuse(PUBACK, int.from_bytes(packet_id), refusal)
+                refuse(envelope, int.from_bytes(packet_id), content, refusal)

@@ -43,8 +43,11 @@ log = structlog.stdlib.get_logger(__name__)
 MAX_HELD_BYTES, HELD_OVERHEAD = 64 << 10, 100
 """The connection stops reading when `MAX_HELD_BYTES` of received packets wait to be handled.
 
-Each packet counts as its own size plus `HELD_OVERHEAD` bytes.
+Each packet counts as its own size plus `HELD_OVERHEAD` bytes. A client whose messages wait for room may exceed this,
+because the acknowledgements that make room can be behind them. All such clients share a limit.
 """
+FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS = 0.02, 2.0
+"""The shortest and longest time before a message that a full queue has refused is offered to the queues again."""
 ALARM_POLL_SECONDS = 0.5
 LINGER_SECONDS = 3.0
 """Time that a client has to read the reason for its disconnection."""
@@ -90,8 +93,11 @@ class MqttConnection(ClientProtocol):
         "_paused",
         "_pending",
         "_publishing",
+        "_put_back_count",
+        "_read_ahead",
         "_read_at",
         "_reservation",
+        "_retry_seconds",
         "_server",
         "_sessions",
         "_space",
@@ -116,6 +122,12 @@ class MqttConnection(ClientProtocol):
         """The size of the incomplete packet in `_input`, as far as it is known."""
         self._held: list[tuple[int, bytes]] = []
         self._held_bytes = self._keep_alive = 0
+        self._put_back_count = 0
+        """The number of packets at the front of `_held` that have been put back since the last attempt."""
+        self._retry_seconds = 0.0
+        """The latest delay between attempts to store a message that waits for room; 0 once it is stored."""
+        self._read_ahead = 0
+        """This connection's part of `MqttServer.read_ahead`."""
         self._pending: asyncio.Task[None] | None = None
         self._started = self._attached = self._accepted = False
         self._failing: asyncio.Task[None] | None = None
@@ -165,7 +177,9 @@ class MqttConnection(ClientProtocol):
         for head, body in list(self._held):
             if self._link.closed:
                 return
-            fits = head & 0xF0 == PUBLISH and len(body) < SMALL_BYTES and not self._gate.blocked
+            fits = (
+                head & 0xF0 == PUBLISH and len(body) < SMALL_BYTES and not (self._gate.blocked or self._retry_seconds)
+            )
             if head == DISCONNECT or (fits and not self._backlog_problem(head, body)):
                 self._held.remove((head, body))
                 self._handle(head, body)
@@ -238,7 +252,7 @@ class MqttConnection(ClientProtocol):
             ) and head not in _URGENT:
                 self._held.append((head, body))
                 self._held_bytes += size + HELD_OVERHEAD
-                if self._held_bytes > MAX_HELD_BYTES:
+                if self._holds_too_much:
                     break
             elif is_publish:
                 self._publishing.publish(head, body)
@@ -253,7 +267,8 @@ class MqttConnection(ClientProtocol):
         self._is_plain = self._accepted and not (self._held or self._pending or self._oversized)
         if self._reservation and at:
             self._end_reservation()
-        if self._held or self._pending or self._paused or self._acknowledged or self._needed >= SMALL_BYTES:
+        is_regulated = self._held or self._pending or self._paused or self._read_ahead
+        if is_regulated or self._acknowledged or self._needed >= SMALL_BYTES:
             self._regulate()
 
     def _skip(self, packet: OversizedPacket, data: bytes) -> bytes:
@@ -361,6 +376,7 @@ class MqttConnection(ClientProtocol):
             self._server.acknowledger,
             self._server.refused,
             self._begin,
+            self._put_back,
         )
         self._delivering = Delivering(link, self._context, dispatcher, broker.deliveries, receive_maximum)
         self._subscribing = Subscribing(link, broker, self._sessions.subscriptions, dispatcher, self._delivering)
@@ -370,8 +386,7 @@ class MqttConnection(ClientProtocol):
     async def _change_subscriptions(self, head: int, body: bytes) -> None:
         bodies = [body]
         while self._link.session.id and self._held and self._held[0][0] == head:  # They share a sync.
-            bodies.append(self._held.pop(0)[1])
-            self._held_bytes -= len(bodies[-1]) + HELD_OVERHEAD
+            bodies.append(self._take_held()[1])
         await self._publishing.drain()
         await self._sessions.dispatcher.catch_up()
         if not self._link.closed:
@@ -396,7 +411,8 @@ class MqttConnection(ClientProtocol):
     # Flow control
     def _begin(self, work: Coroutine[Any, Any, None]) -> None:
         def finish(task: asyncio.Task[None]) -> None:
-            self._pending = None
+            if self._pending is task:  # A retried message may have begun other work.
+                self._pending = None
             self._yielding = False
             self._acknowledged = self._accepted
             if not task.cancelled() and (error := task.exception()):
@@ -415,6 +431,57 @@ class MqttConnection(ClientProtocol):
             self._yielding = True
             self._begin(asyncio.sleep(0))
 
+    def _put_back(self, head: int, body: bytes) -> None:
+        """Hold a PUBLISH packet again, ahead of the later packets, because it must wait for room in a queue."""
+        if self._link.closed or self._failing:
+            return
+        if not self._retry_seconds:
+            self._retry_seconds = FIRST_RETRY_SECONDS
+            self._link.client.refused("MESSAGE_REFUSED", f"its messages wait for room: {self._publishing.wait.reason}")
+        self._held.insert(self._put_back_count, (head, body))
+        self._put_back_count += 1
+        self._held_bytes += len(body) + HELD_OVERHEAD
+        self._is_plain = False
+        if not self._pending:
+            self._begin(self._retry())
+
+    async def _retry(self) -> None:
+        """Offer the first waiting message to the queues again, after a delay. The others follow once it is stored."""
+        publishing = self._publishing
+        await publishing.drain()
+        await self._context.clock.sleep(self._retry_seconds)
+        self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
+        if not self._held or self._must_wait(*self._held[0]):
+            return
+        publishing.wait.reason = None
+        self._put_back_count = 0
+        self._handle(*self._take_held())
+        await publishing.drain()
+        if not publishing.wait.reason:
+            self._retry_seconds = 0.0
+
+    def _take_held(self) -> tuple[int, bytes]:
+        self._held_bytes -= len(self._held[0][1]) + HELD_OVERHEAD
+        return self._held.pop(0)
+
+    @property
+    def _waits_for_room(self) -> bool:
+        """Whether the client's next message waits for room in a queue or in the MQTT backlogs."""
+        return bool(self._retry_seconds) or (self._congested and not self._gate.congested)
+
+    @property
+    def _holds_too_much(self) -> bool:
+        if self._held_bytes <= MAX_HELD_BYTES:
+            return False
+        # Each connection leaves as much as it takes, so that one cannot use up the memory of all.
+        others = self._server.read_ahead - self._read_ahead
+        return not self._waits_for_room or 2 * self._held_bytes + others > self._context.shares().deliveries
+
+    def _count_read_ahead(self) -> None:
+        size = self._held_bytes if self._held_bytes > MAX_HELD_BYTES and self._waits_for_room else 0
+        self._server.read_ahead += size - self._read_ahead
+        self._read_ahead = size
+
     def _resume(self) -> None:
         self._congested = False
         self._guarded(self._handle_held)
@@ -422,12 +489,14 @@ class MqttConnection(ClientProtocol):
     def _handle_held(self) -> None:
         turn = Turn(READ_TURN)
         while self._held and not self._pending:
-            if self._held[0][0] & 0xF0 == PUBLISH and self._must_wait(*self._held[0]):
+            if self._retry_seconds:
+                self._begin(self._retry())
+            elif self._held[0][0] & 0xF0 == PUBLISH and self._must_wait(*self._held[0]):
+                self._note_congestion()
                 break
-            head, body = self._held.pop(0)
-            self._held_bytes -= len(body) + HELD_OVERHEAD
-            self._handle(head, body)
-            self._yield_after(turn)
+            else:
+                self._handle(*self._take_held())
+                self._yield_after(turn)
         self._read_packets(self._take_input())
 
     def _regulate(self) -> None:
@@ -439,13 +508,12 @@ class MqttConnection(ClientProtocol):
         if link.closed or link.transport.is_closing():
             return
         if self._held and not (self._pending or self._congested):
-            self._congested = True
-            if self._gate.congested:  # Otherwise it waits for space in the backlogs, which `tick` checks.
-                self._gate.wait(self._resume)
+            self._note_congestion()
+        self._count_read_ahead()
         if self._needed >= SMALL_BYTES and self._accepted and not self._reservation:
             self._reservation = self._reserve()
         reserving = bool(self._reservation and not self._reservation.done())
-        is_full = self._held_bytes > MAX_HELD_BYTES
+        is_full = self._holds_too_much
         if self._paused != (reserving or is_full or self._yielding or (self._started and not self._accepted)):
             self._paused = not self._paused
             self._has_read = True
@@ -453,6 +521,11 @@ class MqttConnection(ClientProtocol):
         if self._acknowledged:
             self._acknowledged = False
             self._delivering.send()
+
+    def _note_congestion(self) -> None:
+        self._congested = True
+        if self._gate.congested:  # Otherwise it waits for space in the backlogs, which `tick` checks.
+            self._gate.wait(self._resume)
 
     def _reserve(self) -> asyncio.Future[None]:
         if not self._gate.blocked and self._broker.intake.try_reserve(self, self._needed):
@@ -499,6 +572,11 @@ class MqttConnection(ClientProtocol):
         elif self._link.closed:
             if now - self._read_at > LINGER_SECONDS:
                 self._link.transport.abort()
+        elif self._keep_alive and self._paused and self._waits_for_room:
+            # The client's pings are unread, and it must not give up. If it has gone, this write ends the connection.
+            if now - self._read_at > self._keep_alive / 2:
+                self._read_at = now
+                self._link.reply(_PINGRESP)
         elif self._keep_alive and now - self._read_at > (4 if self._paused else 1.5) * self._keep_alive:
             # A client whose pings have gone unread for so long has given up, but its close is unread too.
             cause = "publishing was blocked for 4" if self._paused else "nothing was received for 1.5"
@@ -587,6 +665,7 @@ class MqttConnection(ClientProtocol):
         self._input = bytearray()
         self._held_bytes = 0
         self._needed = 0
+        self._count_read_ahead()
 
     # Inspection
     def describe(self, status: pb.ConnectionStatus) -> None:
@@ -604,7 +683,8 @@ class MqttConnection(ClientProtocol):
             status.published = self._publishing.published
             status.delivered = delivering.delivered
             status.unacked = len(delivering.unacknowledged)
-            status.blocked = (self._gate.blocked or self._space.full.get(session.key.host, "")) * self._congested
+            blocked = (self._gate.blocked or self._space.full.get(session.key.host, "")) * self._congested
+            status.blocked = self._publishing.wait.reason or blocked
 
     @property
     def buffered_bytes(self) -> int:

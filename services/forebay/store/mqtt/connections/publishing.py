@@ -25,7 +25,8 @@ from forebay.store.mqtt.wire.fields import P
 from forebay.store.mqtt.wire.messages import stored_message
 from forebay.store.mqtt.wire.packets import PUBACK, PUBCOMP, PUBLISH, PUBREC, RETAIN, Publish
 from forebay.store.mqtt.wire.topics import is_bridge_state, swap_separators
-from forebay.store.queueing.publishing.pending_confirm import TooLarge
+from forebay.store.queueing.publishing.pending_confirm import Full, TooLarge
+from forebay.store.queueing.publishing.resends import InOrder, Wait
 
 TOPIC_ALIAS_MAXIMUM = 16
 MAX_CACHED_BYTES = 512
@@ -80,12 +81,16 @@ class Publishing:
         acknowledger: Acknowledger,
         refused: RefusedMessages,
         begin: Callable[[Coroutine[Any, Any, None]], None],
+        put_back: Callable[[int, bytes], None],
     ) -> None:
         """Set up the handling of one connection's PUBLISH packets.
 
         The callback `begin` runs a coroutine, and makes the connection's later packets wait until it has finished.
+        `put_back` receives each PUBLISH packet that must wait for room in a queue, in the client's order.
         """
         self.published = 0
+        self.wait = Wait()
+        self._put_back = put_back
         self._link = link
         self._context = context
         self._publisher = publisher
@@ -113,11 +118,11 @@ class Publishing:
         self._envelope: Envelope | None = None
         self._recent = RecentRoutes()
         self._aliases: dict[int, str] = {}
-        self._unconfirmed: deque[tuple[int, int]] = deque()
+        self._unconfirmed: deque[tuple[Envelope, int, bytes, int]] = deque()
         """The client's published QoS 0 and 1 messages that are not yet stored or refused, oldest first.
 
-        Each item has the packet identifier (0 for QoS 0) and the reason code for the PUBACK. Messages that took the
-        fast path are tracked by the `Acknowledger` instead.
+        Each item has the envelope, the packet identifier (0 for QoS 0), the content if the message may have to wait for
+        room, and the reason code for the PUBACK. Messages that took the fast path are tracked by the `Acknowledger`.
         """
         self._unreleased: set[int] = set()
         """The packet identifiers of the QoS 2 messages received on this connection that await PUBREL."""
@@ -176,9 +181,9 @@ class Publishing:
         self.published += 1
         self._has_logged = True
         sender = self._acknowledger
-        sender.waiting.append((self._link, packet_id, self._refuse))
-        self._last_fast_path_number = sender.finished + len(sender.waiting)
         content = envelope.serialized + _BODY_HEADERS[len(data) - start] + data[start:]
+        sender.waiting.append((self._link, packet_id, self._refuse, envelope, content))
+        self._last_fast_path_number = sender.finished + len(sender.waiting)
         self._publisher.publish(sender, envelope.message, content, envelope.targets)
         return True
 
@@ -298,16 +303,15 @@ class Publishing:
 
     def _submit(self, envelope: Envelope, packet_id: int, content: bytes) -> None:
         if envelope.version != self._topology.version:
-            self._routes.update(envelope, self._link.codec.version, self._recent)
+            self._routes.update(envelope, self._link.codec.version, self._recent, self.wait)
         if envelope.skips_log or envelope.groups:
             self._submit_transient(envelope, content)
             return
         self._has_logged = True
-        if targets := envelope.targets:
-            self._unconfirmed.append((packet_id, 0))
-        else:
+        if not (targets := envelope.targets):
             self._context.count_unrouted(envelope.message)
-            self._unconfirmed.append((packet_id, Reason.NO_MATCHING_SUBSCRIBERS))
+        code = 0 if targets else Reason.NO_MATCHING_SUBSCRIBERS
+        self._unconfirmed.append((envelope, packet_id, content if isinstance(targets, InOrder) else b"", code))
         self._publisher.publish(self, envelope.message, content, targets)
 
     def _submit_transient(self, envelope: Envelope, content: bytes) -> None:
@@ -326,7 +330,7 @@ class Publishing:
         if envelope.groups:
             targets += tuple(filter(self._routes.groups.limits.admits_qos_0, envelope.groups))
         if targets:
-            self._unconfirmed.append((0, 0))
+            self._unconfirmed.append((envelope, 0, b"", 0))
             self._publisher.publish(self, envelope.message, content, targets)
 
     def confirm(self, count: int, refusal: str | None) -> None:
@@ -337,25 +341,31 @@ class Publishing:
         link = self._link
         replies = []
         for _ in range(count):
-            packet_id, code = self._unconfirmed.popleft()
+            envelope, packet_id, content, code = self._unconfirmed.popleft()
             if refusal is not None:
-                self._refuse(PUBACK, packet_id, refusal)
+                self._refuse(envelope, packet_id, content, refusal)
             elif packet_id:
                 replies.append(link.codec.ack(PUBACK, packet_id, code))
         if replies:
             link.reply(b"".join(replies))
 
-    def _refuse(self, head: int, packet_id: int, refusal: str) -> None:
+    def _refuse(self, envelope: Envelope, packet_id: int, content: bytes, refusal: str) -> None:
         """Handle a queue's refusal of a message that the client published.
 
-        An MQTT 5 client gets a reason code. An MQTT 3 client is disconnected, unless the message is too large and the
-        Store's settings allow it to be discarded. The refusal of a QoS 0 message is only recorded.
+        An MQTT 5 client gets a reason code. The message of an MQTT 3 client waits if only room is lacking. Otherwise
+        that client is disconnected, unless the message is too large and the Store's settings allow it to be discarded.
+        The refusal of a QoS 0 message is only recorded.
         """
+        if packet_id and self.wait.reason and isinstance(refusal, Full):
+            payload = pb.Message.FromString(content).body
+            self.published -= 1
+            self._put_back(envelope.head, envelope.before_id + packet_id.to_bytes(2) + envelope.after_id + payload)
+            return
         error = MqttError(Reason.QUOTA_EXCEEDED, f"the message was refused: {refusal}", "MESSAGE_REFUSED")
         is_final = isinstance(refusal, TooLarge)
         version = self._link.codec.version
         if not packet_id or version == 5 or (is_final and self._context.settings.acknowledges_refused(version)):
-            self._send_refusal(head, packet_id, error)
+            self._send_refusal(PUBREC if envelope.qos == 2 else PUBACK, packet_id, error)
         else:
             self._link.finish(with_remedy(error) if is_final else error)
 
@@ -386,7 +396,7 @@ class Publishing:
         checksum = checksum_of(envelope.message.address, payload)
         receipt = receipts.find(session, packet_id, checksum)
         if receipt and receipt.refusal is None:
-            self._after_earlier(partial(self._answer, receipt))
+            self._after_earlier(partial(self._answer, envelope, receipt, content))
         elif self._admit(envelope, packet_id, content, payload):
             # After a refusal it keeps its number, for the queues that did take it.
             receipts.store(receipt := receipt or receipts.create(session, packet_id, checksum), content)
@@ -395,13 +405,15 @@ class Publishing:
 
     def _submit_once(self, envelope: Envelope, receipt: Receipt, content: bytes) -> None:
         self._has_logged = True
-        targets: tuple[str, ...] = ()
-        if not receipt.session.id:  # It has no number by which the queues could recognize a repetition.
-            self._routes.update(envelope, self._link.codec.version, self._recent)
-            targets = envelope.targets
-        self._receipts.publish(receipt, envelope.message, content, partial(self._answer, receipt), targets)
+        self._routes.update(envelope, self._link.codec.version, self._recent, self.wait)
+        if not (targets := envelope.targets):
+            self._context.count_unrouted(envelope.message)
+        if receipt.session.id and isinstance(targets, InOrder):  # The queues recognize a repetition by its number.
+            targets = InOrder(targets).of(self.wait)
+        done = partial(self._answer, envelope, receipt, content)
+        self._receipts.publish(receipt, envelope.message, content, done, targets)
 
-    def _answer(self, receipt: Receipt) -> None:
+    def _answer(self, envelope: Envelope, receipt: Receipt, content: bytes) -> None:
         link = self._link
         if link.closed:
             return
@@ -412,7 +424,7 @@ class Publishing:
             return
         if link.codec.version == 5 and self._receipts.is_current(receipt):
             self._receipts.remove(link.session, receipt.packet_id)
-        self._refuse(PUBREC, receipt.packet_id, receipt.refusal)
+        self._refuse(envelope, receipt.packet_id, content, receipt.refusal)
 
     def release(self, packet_id: int) -> None:
         """Handle PUBREL.

@@ -10,7 +10,7 @@ from forebay.store.broker.mqtt_log import MQTT_LOG, with_log
 from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.sessions.shared_groups import SharedGroups
 from forebay.store.mqtt.wire.errors import MqttError
-from forebay.store.queueing.publishing.resends import AllOrNone, AllOrNoneIfItFits
+from forebay.store.queueing.publishing.resends import AllOrNone, AllOrNoneIfItFits, Wait
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 
 MAX_RECENT_ROUTES = 16
@@ -77,7 +77,7 @@ class Routes:
         self.groups = groups
         self._context = context
 
-    def update(self, envelope: Envelope, protocol_version: int, recent: RecentRoutes) -> None:
+    def update(self, envelope: Envelope, protocol_version: int, recent: RecentRoutes, wait: Wait) -> None:
         """Set the destination queues in `envelope`, which holds the topic and options of a PUBLISH packet."""
         targets = self._targets(envelope, recent)
         if not envelope.qos:
@@ -89,7 +89,7 @@ class Routes:
                 )
         elif protocol_version < 5:
             is_acknowledged = self._context.settings.acknowledges_refused(protocol_version)
-            targets = (AllOrNoneIfItFits if is_acknowledged else AllOrNone)(targets)
+            targets = (AllOrNoneIfItFits if is_acknowledged else AllOrNone)(targets).of(wait)
         envelope.message.transient = bool(envelope.groups) and not targets
         envelope.is_plain = envelope.qos == 1 and bool(targets) and not envelope.retain
         envelope.targets = targets

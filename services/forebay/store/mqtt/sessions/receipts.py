@@ -139,7 +139,7 @@ class Receipts:
         message: pb.Message,
         content: bytes,
         done: Callable[[], None],
-        targets: tuple[str, ...] = (),
+        targets: tuple[str, ...] | None = None,
     ) -> None:
         """Publish a received QoS 2 message whose state has been stored.
 
@@ -148,7 +148,8 @@ class Receipts:
         # No StoreUser can have this publisher name. The queues have forgotten which numbers an earlier run had refused.
         origin = Origin(f"mqtt:{receipt.run.hex()}", receipt.number, ordered=receipt.run == self._run)
         sender = OnConfirm(partial(self._finish, receipt, done))
-        targets = targets or self._context.route(message, message.mqtt.retain)
+        if targets is None:
+            targets = self._context.route(message, message.mqtt.retain)
         self._publisher.publish(sender, message, content, targets, origin if receipt.session.id else None)
 
     def _finish(self, receipt: Receipt, done: Callable[[], None], refusal: str | None) -> None:

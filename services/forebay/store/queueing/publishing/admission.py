@@ -19,6 +19,7 @@ from forebay.store.queueing import limits
 from forebay.store.queueing.expiry import with_zero_ttl
 from forebay.store.queueing.limits import QueueDepth
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
+from forebay.store.queueing.publishing.pending_confirm import Full
 from forebay.store.queueing.spec import QueueSpec
 
 
@@ -45,6 +46,10 @@ class Admission:
     """The text that tells the publisher why the queue refused the messages in `refused`."""
     oversized: Sequence[int] = ()
     """Positions of the refused messages that exceed the queue's whole size limit, so that a retry cannot succeed."""
+    lacks_room: Sequence[int] = ()
+    """Positions of the refused messages that the queue's length limits would admit if it held fewer messages."""
+    holds_up: bool = False
+    """Whether an MQTT 3 publisher waits for room for one of those messages."""
     broken: bool = False
     """Whether the refusal is because the queue is not running, so that a retry may succeed."""
     host_full: bool = False
@@ -156,4 +161,7 @@ def _refuse(admission: Admission, spec: QueueSpec, sizes: Sequence[int], depth: 
     fits = passing + limits.count_fitting(spec, limits.without_demand(depth, demand), waiting)
     if fits < len(admission.kept):
         admission.kept, admission.refused = kept[:fits], sorted([*admission.oversized, *kept[fits:]])
-        admission.reason = limits.refusal_reason(spec, depth.letters)
+        admission.lacks_room = kept[fits:]
+        reason = limits.refusal_reason(spec, depth.letters)
+        # Each attempt of a publisher that waits would become another dead letter.
+        admission.reason = reason if spec.overflow == "reject-publish-dead-letter" else Full(reason)

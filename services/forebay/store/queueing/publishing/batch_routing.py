@@ -35,7 +35,7 @@ from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.key_holding import hold_back
 from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, TOO_LARGE, PendingConfirm
-from forebay.store.queueing.publishing.resends import withdraw_refused
+from forebay.store.queueing.publishing.resends import hold_in_order, withdraw_refused
 from forebay.store.queueing.publishing.topology import DELAYED as DELAYED
 from forebay.store.queueing.publishing.topology import KnownMatches, Topology
 from forebay.store.queueing.publishing.unstored import explain_unrouted, note_transient
@@ -95,6 +95,7 @@ class MessageRouter:
             shares = _without_refused(shares, incoming.oversized, TOO_LARGE, confirm)
             shares = _without_refused(shares, incoming.messages.faults, REFUSED, confirm)
         admitted = self._admit(incoming, shares, confirm)
+        held = hold_in_order(incoming.messages.targets or (), admitted, confirm)
         passing: list[int] = []
         has_refusals = False
         are_all_durable = True
@@ -106,7 +107,7 @@ class MessageRouter:
             _extend_refusals(incoming, admitted, confirm)
         targets = fanouts(shares, len(incoming.contents))
         if incoming.numbers or incoming.runs:
-            self._record_numbers(incoming, admitted, _takers(targets, admitted, passing))
+            self._record_numbers(incoming, admitted, _takers(targets, admitted, passing, held))
         stays_if_untaken = incoming.messages.forwarding
         if passing and stays_if_untaken:
             _withhold_untaken(admitted, targets)
@@ -159,7 +160,7 @@ class MessageRouter:
             incoming.untaken = [number for number, count in zip(incoming.numbers, takers, strict=True) if not count]
             origin_first = self._origin_first(incoming.origin_name, incoming.numbers, incoming.untaken, admitted)
         for queue, admission in admitted:
-            taken = _without_passing(admission) if admission.passing else admission
+            taken = _without_passing(admission, admitted) if admission.passing else admission
             queue.record_sequences(taken, incoming, origin_first)
         for run in runs_with_untaken:
             if run.untaken:
@@ -389,14 +390,17 @@ def _withhold_untaken(admitted: Admitted, targets: Sequence[int]) -> None:
             admission.kept = [at for at in admission.kept if at not in withheld]
 
 
-def _without_passing(admission: Admission) -> Admission:
-    return replace(admission, kept=[at for at in admission.kept if at not in admission.passing])
+def _without_passing(admission: Admission, admitted: Admitted) -> Admission:
+    """Leave out the messages that are only relayed, except refused ones, whose resend the subscribers must skip."""
+    unrecorded = admission.passing - {at for _, other in admitted for at in other.refused}
+    return replace(admission, kept=[at for at in admission.kept if at not in unrecorded])
 
 
-def _takers(targets: list[int], admitted: Admitted, passing: Iterable[int]) -> list[int]:
+def _takers(targets: list[int], admitted: Admitted, passing: Iterable[int], held: Iterable[int]) -> list[int]:
     """Return, for each message, the number of target queues that accept it for storage.
 
-    That is its count in `targets`, minus the queues that refuse it or only relay it to MQTT subscribers.
+    That is its count in `targets`, minus the queues that refuse it or only relay it to MQTT subscribers. No queue
+    accepts the messages in `held`.
     """
     takers = targets.copy()
     for position in passing:
@@ -404,4 +408,6 @@ def _takers(targets: list[int], admitted: Admitted, passing: Iterable[int]) -> l
     for _, admission in admitted:
         for position in admission.refused:
             takers[position] -= 1
+    for position in held:
+        takers[position] = 0
     return takers

@@ -49,6 +49,8 @@ class OutcomeRange(NamedTuple):
     outcome: int
     reason: str = ""
     """Reason for a refusal."""
+    may_arrive: bool = False
+    """Whether the messages are refused, although a queue may have them."""
 
 
 class PendingConfirm:
@@ -62,6 +64,7 @@ class PendingConfirm:
         "_codes",
         "_done",
         "_highest",
+        "_partial",
         "_reasons",
         "_waiting",
         "broken",
@@ -84,6 +87,8 @@ class PendingConfirm:
         """
         self._codes = bytearray(count)
         self._reasons: dict[int, str] = {}
+        self._partial: set[int] = set()
+        """Positions of the refused messages that a queue has accepted too."""
         self._highest = UNROUTED
         self._waiting = 1
         self._done = done
@@ -109,6 +114,10 @@ class PendingConfirm:
         If several queues report on a message, the highest outcome code counts.
         """
         codes = self._codes
+        if outcome >= REFUSED:
+            self._partial.update(at for at in positions if DUPLICATE <= codes[at] < REFUSED)
+        elif self._highest >= REFUSED and outcome >= DUPLICATE:
+            self._partial.update(at for at in positions if codes[at] >= REFUSED)
         if outcome < self._highest:
             for position in positions:
                 codes[position] = max(codes[position], outcome)
@@ -121,7 +130,9 @@ class PendingConfirm:
                     codes[position] = outcome
         if reason:
             for position in positions:
-                self._reasons.setdefault(position, reason)
+                # A publisher must not wait for room if something else refuses the message too.
+                if type(self._reasons.setdefault(position, reason)) is Full and type(reason) is not Full:
+                    self._reasons[position] = reason
 
     def note_unrouted(self, positions: Iterable[int], forwarded: Container[int] = ()) -> None:
         """Mark confirmed messages as unrouted, because no queue stores them after all.
@@ -129,7 +140,7 @@ class PendingConfirm:
         Those at the positions in `forwarded` are marked as forwarded instead, because MQTT subscribers get them.
         """
         for position in positions:
-            if self._codes[position] == CONFIRMED:
+            if self._codes[position] in (CONFIRMED, DUPLICATE):
                 self._codes[position] = FORWARDED if position in forwarded else UNROUTED
 
     def note_transient(self, durable: Collection[int]) -> None:
@@ -151,6 +162,7 @@ class PendingConfirm:
         self._highest = max(self._codes)
         if reasons := batch._reasons:
             self._reasons = {at: reasons[start + at] for at in range(self.count) if start + at in reasons}
+            self._partial = {at for at in range(self.count) if start + at in batch._partial}
         self.finished = True
         self._done(self)
 
@@ -191,9 +203,10 @@ class PendingConfirm:
             return [OutcomeRange(self.first, self.count, codes[0])]
         runs = []
         number = self.first
-        for (code, reason), group in groupby(range(self.count), lambda at: (codes[at], self._reasons.get(at, ""))):
+        results = ((code, self._reasons.get(at, ""), at in self._partial) for at, code in enumerate(codes))
+        for result, group in groupby(results):
             count = sum(1 for _ in group)
-            runs.append(OutcomeRange(number, count, code, reason))
+            runs.append(OutcomeRange(number, count, *result))
             number += count
         return runs
 
@@ -240,7 +253,7 @@ class ConfirmWindow:
             self.count -= confirm.count
             for run in confirm.outcomes():
                 last = runs[-1] if runs else None
-                if last and (last.outcome, last.reason) == (run.outcome, run.reason):
+                if last and last[2:] == run[2:]:
                     runs[-1] = last._replace(count=last.count + run.count)
                 else:
                     runs.append(run)

@@ -167,7 +167,7 @@ class PublisherSequences:
             refused = [numbers[at] for at in admitted.refused]
             untaken = sorted([*incoming.untaken, *refused])
             self.take_numbers(name, [numbers[at] for at in taken], origin_first, untaken, ordered=origin.ordered)
-            if refused:
+            if refused and origin.ordered:
                 self.refuse(name, refused[-1])
             return
         refusals = incoming.by_run(admitted.refused) if admitted.refused else {}
@@ -207,8 +207,11 @@ class PublisherSequences:
         if ordered or not numbers:
             self.take(name, 0, numbers, stream_first, untaken)
         else:
+            is_listed = name in self._refused
             self._gaps.next_turn()
             self.take(name, 0, numbers, numbers[-1], untaken)
+            if not is_listed:  # These may be resent messages of an open stream, whose other refusals are forgotten.
+                self._refused.pop(name, None)
             self._gaps.renew(name, (run.start for run in ranges(numbers)))
         self._gaps.keep_latest(name, REMEMBERED_RUNS)
 
