@@ -13,6 +13,7 @@ from forebay.api.v1alpha1 import DeadLetterAddress, StoreExchange, StorePolicy, 
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.api.v1alpha1.storepolicy import MIN_PRIORITY
 from forebay.api.v1alpha1.storeuser import STORE_WIDE_TAGS, Permission, TopicPermission
+from forebay.protocols.store.topics import binding_key
 from forebay_operator.body import Body, name_of
 from forebay_operator.conditions.common import violations_text
 from forebay_operator.errors import NotGrantedError, ReconcileError
@@ -33,6 +34,7 @@ them to, the queue keeps its dead letters, or moves them to `amq.set-aside` if i
 ACTIVE_FIELDS = frozenset(
     {
         "bindings",
+        "mqttTopics",
         "exchangeBindings",
         "alternateExchange",
         "deadLetterKey",
@@ -123,6 +125,8 @@ def _queue(queue: StoreQueue, grant: Grant) -> Body:
     _require("spec.queueName" if queue.spec.queue_name else "metadata.name", name, grant.names)
     for binding in queue.topic_bindings:
         _require("spec.bindings", binding, grant.names + grant.read)
+    for binding in map(binding_key, queue.spec.mqtt_topics or ()):
+        _require("spec.mqttTopics", binding, grant.names + grant.read)
     if queue.spec.dead_letter:
         _check_dead_letters(queue.spec.dead_letter, grant)
     return {"queueName": name, "bindings": list(queue.topic_bindings)}

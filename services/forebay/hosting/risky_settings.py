@@ -1,5 +1,6 @@
 """Finds risky settings in manifests, by the rules of `forebay.api.warning_rules` and by comparing resources."""
 
+import json
 from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
@@ -20,9 +21,11 @@ from forebay.api.v1alpha1 import (
     SecretReference,
     Spill,
     Store,
+    StoreQueue,
     TargetKind,
 )
 from forebay.api.warning_rules import DEFAULTS, EXPOSURES, WarningRule, warnings_of
+from forebay.protocols.store.topics import intended_filter
 lazy from forebay.hosting.access_warnings import access_warnings
 
 MAX_SHOWN = 10
@@ -83,6 +86,8 @@ class _Checker:
             outfeed = self._outfeeds.get((namespace, resource.spec.outfeed_ref.name))
             peer = apply_defaults(resource, outfeed)[0] if outfeed else resource
             yield from _declined_starttls(peer, self._outfeeds.get((namespace, resource.spec.target.name)))
+        if isinstance(resource, StoreQueue):
+            yield from warnings_of(resource, _topics_as_bindings(resource))
         if isinstance(resource, ConduitNode):
             read = partial(self._secret, resource.metadata.namespace)
             yield from read_device_keys(resource.spec, read).warnings
@@ -93,6 +98,13 @@ class _Checker:
 
     def _secret(self, namespace: str, reference: SecretReference) -> str | None:
         return self._secrets.get(f"{namespace}/{reference.name}", {}).get(reference.key)
+
+
+def _topics_as_bindings(queue: StoreQueue) -> Iterator[WarningRule]:
+    for binding in queue.spec.bindings:
+        if topic := intended_filter(binding):
+            problem = f"{binding!r} looks like an MQTT topic, but as a routing key it does not match that topic"
+            yield WarningRule("StoreQueue", "bindings", AllOf(), problem, f"write `mqttTopics: [{json.dumps(topic)}]`")
 
 
 def _no_anonymous(store: Store) -> Iterator[WarningRule]:

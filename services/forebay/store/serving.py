@@ -138,7 +138,8 @@ class ServingStore:
         yield from self.broker.route_owners.problems()
 
     def warnings(self) -> Iterator[Degradation]:
-        """Yield a warning for each virtual host whose MQTT backlogs have used half of their space."""
+        """Yield the warnings about unrouted messages, and about MQTT backlogs that have used half of their space."""
+        yield from self.broker.unrouted.warnings()
         yield from (Degradation("BacklogSpaceFilling", problem) for problem in self.mqtt.space.filling.values())
 
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:

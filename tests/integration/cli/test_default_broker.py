@@ -44,7 +44,7 @@ def publish_reading(url, **options):
 
 async def test_printed_urls_work_and_a_login_replaces_guest_without_losing_messages(tmp_path):
     async with broker(tmp_path, "guest.log") as urls, aiohttp.ClientSession() as http:
-        await forebay("store", "declare-queue", "readings", "--bind", "plant.#", "--address", urls["gRPC"])
+        await forebay("store", "declare-queue", "readings", "--mqtt-topic", "plant/#", "--address", urls["gRPC"])
         publish_reading(urls["MQTT"])
         pika.BlockingConnection(pika.URLParameters(urls["AMQP"])).close()
         for label, status in {"Management": 200, "Console": 303}.items():

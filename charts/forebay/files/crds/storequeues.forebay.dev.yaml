@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:2faf2e187d085a07da0deda9eb97c3434f1d50d72771b9c8f05a4f38ec3d2168
+    forebay.dev/checksum: sha256:f19f26504f29307c02043f01eee9f5585eb4edd9905137dbacadb4e6f65adec8
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -126,7 +126,7 @@ spec:
               bindings:
                 description: Routing key patterns whose messages the queue receives, e.g. `orders.#`. Each is a binding to
                   the exchange `amq.topic` of the queue's virtual host. `*` matches one word and `#` any number of words.
-                  Without `bindings`, `exchangeBindings` and `queueName`, the queue is bound to its own name.
+                  Without `bindings`, `mqttTopics`, `exchangeBindings` and `queueName`, the queue is bound to its own name.
                 type: array
                 items:
                   type: string
@@ -134,9 +134,21 @@ spec:
                   x-kubernetes-validations:
                   - rule: self.matches("^([^\\x00-\\x20\\x7f.*#]+|\\*|#)(\\.([^\\x00-\\x20\\x7f.*#]+|\\*|#))*$")
                     message: expected dot-separated words, e.g. orders.eu.new, orders.*.new or orders.# ('*' matches one word,
-                      '#' any number)
+                      '#' any number). An MQTT filter belongs in mqttTopics
                 maxItems: 1000
                 x-kubernetes-list-type: set
+              mqttTopics:
+                description: MQTT topics and filters whose messages the queue receives, as devices write them, e.g. `plant/+/temp`.
+                  Each is converted to a binding to `amq.topic`, here `plant.*.temp`.
+                type: array
+                items:
+                  type: string
+                  maxLength: 255
+                  x-kubernetes-validations:
+                  - rule: self.matches("^((([^/+#*\\x00-\\x1f]*|\\+)/)+(([^/+#*\\x00-\\x1f]*|\\+)|#)|[^/+#*\\x00-\\x1f]+|\\+|#)$")
+                    message: expected an MQTT topic or filter without '*', e.g. plant/oven-1/temp, plant/+/temp or spBv1.0/#
+                maxItems: 1000
+                x-kubernetes-list-type: atomic
               exchangeBindings:
                 description: Bindings through which the queue receives messages from exchanges that you name, such as `amq.direct`.
                 type: array

@@ -33,10 +33,17 @@ Binding = Annotated[
     str,
     Text(
         rf"^{BINDING_WORD}(\.{BINDING_WORD})*$",
-        "dot-separated words, e.g. orders.eu.new, orders.*.new or orders.# ('*' matches one word, '#' any number)",
+        "dot-separated words, e.g. orders.eu.new, orders.*.new or orders.# ('*' matches one word, '#' any number). "
+        "An MQTT filter belongs in mqttTopics",
     ),
 ]
 """A routing key pattern that binds a queue to the topic exchange, such as `orders.#`."""
+_LEVEL = r"([^/+#*\x00-\x1f]*|\+)"
+MQTT_FILTER = Text(
+    rf"^(({_LEVEL}/)+({_LEVEL}|#)|[^/+#*\x00-\x1f]+|\+|#)$",
+    "an MQTT topic or filter without '*', e.g. plant/oven-1/temp, plant/+/temp or spBv1.0/#",
+    max_length=MAX_NAME_BYTES,
+)
 QueueReference = Annotated[
     str, Text(rf"^[^{BLANKS},/]+$", "a queue name without spaces, ',' or '/', e.g. orders or billing::orders")
 ]
@@ -142,8 +149,13 @@ class StoreQueueSpec(Model):
 
     Each is a binding to the exchange `amq.topic` of the queue's virtual host.
 
-    `*` matches one word and `#` any number of words. Without `bindings`, `exchangeBindings` and `queueName`, the
-    queue is bound to its own name.
+    `*` matches one word and `#` any number of words. Without `bindings`, `mqttTopics`, `exchangeBindings` and
+    `queueName`, the queue is bound to its own name.
+    """
+    mqtt_topics: Items[Annotated[str, MQTT_FILTER]] | None = None
+    """MQTT topics and filters whose messages the queue receives, as devices write them, e.g. `plant/+/temp`.
+
+    Each is converted to a binding to `amq.topic`, here `plant.*.temp`.
     """
     exchange_bindings: Items[ExchangeBinding] = ()
     """Bindings through which the queue receives messages from exchanges that you name, such as `amq.direct`."""
@@ -239,10 +251,10 @@ class StoreQueue(Resource):
 
     @property
     def topic_bindings(self) -> tuple[str, ...]:
-        """The routing key patterns that the queue is bound to.
+        """The routing key patterns that the queue is bound to, apart from those for `spec.mqttTopics`.
 
-        They are `spec.bindings`. If the spec sets none of `bindings`, `exchangeBindings` and `queueName`, the only
-        pattern is the resource's name.
+        They are `spec.bindings`. If the spec sets no route and no `queueName`, the only pattern is the resource's name.
         """
         spec = self.spec
-        return spec.bindings if spec.bindings or spec.exchange_bindings or spec.queue_name else (self.metadata.name,)
+        is_stated = spec.bindings or spec.mqtt_topics or spec.exchange_bindings or spec.queue_name
+        return spec.bindings if is_stated else (self.metadata.name,)

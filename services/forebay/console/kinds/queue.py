@@ -39,6 +39,7 @@ from forebay.console.source import Ref
 from forebay.console.widgets import Badge, Cell, Code, Number, Table, counter_facts
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.store.queue_depth import total_messages
+from forebay.protocols.store.topics import binding_key
 from forebay.runtime.monitoring.status_page import Health
 
 HEALTH = {pb.QUEUE_STATE_RUNNING: Health.OK, pb.QUEUE_STATE_CRASHED: Health.FAILED}
@@ -98,15 +99,19 @@ def facts(item: Item) -> dict[str, Cell]:
     }
 
 
+def _texts(item: Item, field: str) -> list[str]:
+    values = item.resource.spec.get(field) if item.resource else None
+    return list(map(str, values)) if isinstance(values, list) else []
+
+
 def bindings(item: Item) -> list[str]:
-    """Return the routing key patterns in a queue's `spec.bindings`.
+    """Return the routing key patterns for a queue's `spec.bindings` and `spec.mqttTopics`.
 
     Without any, the result is the resource's name as the default pattern. It is empty instead if the queue has
     `queueName` or `exchangeBindings`, or if its name in the Store is not the resource's name.
     """
-    declared = item.resource.spec.get("bindings") if item.resource else None
-    if declared and isinstance(declared, list):
-        return [str(pattern) for pattern in declared]
+    if declared := [*_texts(item, "bindings"), *map(binding_key, _texts(item, "mqttTopics"))]:
+        return declared
     has_other_routes = item.spec("queueName") or (item.resource and item.resource.value("exchangeBindings"))
     return [] if has_other_routes or queue_name(item) != item.ref.name else [item.ref.name]
 

@@ -218,8 +218,8 @@ class Publishing:
         route = envelope.route
         if targets is None and (targets := self._cached_targets(envelope)) is None:
             targets = broker.route(pb.Message.FromString(envelope.serialized))
-        if not (targets or route.mandatory):
-            self._report_unrouted(envelope)
+        if not targets:
+            broker.unrouted.add("AMQP", pb.Message.FromString(envelope.serialized), len(bodies))
         self._link.published += len(bodies)
         self._unconfirmed += len(bodies)
         for body in bodies:
@@ -227,15 +227,6 @@ class Publishing:
                 self._return(envelope, body)
             content = envelope.serialized + field_header(_BODY, len(body)) + body
             broker.publisher.publish(self, envelope.attributes, content, targets)
-
-    def _report_unrouted(self, envelope: Envelope) -> None:
-        unrouted, exchange = self._broker.unrouted, envelope.route.exchange
-        if not unrouted.is_due(exchange.name):
-            return
-        key = pb.Message.FromString(envelope.serialized).address
-        if not key.startswith(DIRECT_REPLY_TO):  # An unroutable direct reply only means that the RPC client has left.
-            remedy = "declare or bind a queue, or publish with mandatory to get them back"
-            unrouted.warn(exchange.name, exchange=exchange.name, routing_key=key, remedy=remedy)
 
     def _return(self, envelope: Envelope, body: bytes) -> None:
         link = self._link

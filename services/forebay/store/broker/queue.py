@@ -198,6 +198,11 @@ class Queue(Protocol):
         ...
 
     @property
+    def total_bytes(self) -> int:
+        """The size of the messages in all states; 0 unless the queue runs."""
+        ...
+
+    @property
     def ready_messages(self) -> int:
         """The number of messages that are ready for delivery; 0 unless the queue runs."""
         ...

@@ -14,6 +14,7 @@ from google.protobuf.message import DecodeError
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.requests import Request, merge, share_outcomes
+from forebay.store.broker.unrouted import UnroutedMessages
 from forebay.store.queueing.commit.moves import Move
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.loop_pass import INPUT, LoopPass
@@ -91,7 +92,8 @@ _TARGETS = itemgetter(3)
 class SharedPublisher:
     """Batches the messages of many senders through one publisher session, because each batch has a high fixed cost."""
 
-    def __init__(self, hub: QueueHub, loop_pass: LoopPass) -> None:
+    def __init__(self, hub: QueueHub, loop_pass: LoopPass, unrouted: UnroutedMessages) -> None:
+        self._unrouted = unrouted
         self._hub = hub
         self._intake = hub.intake
         self._loop_pass = loop_pass
@@ -252,7 +254,9 @@ class SharedPublisher:
 
     def _submit_requests(self, requests: Sequence[Request]) -> None:
         confirms = [request.confirm for request in requests]
-        self._session.submit(merge(requests), partial(self._finish_requests, confirms))
+        messages = merge(requests)
+        for at in self._session.submit(messages, partial(self._finish_requests, confirms)).unrouted():
+            self._unrouted.add("gRPC", messages.read[at])
 
     def _finish_requests(self, confirms: Sequence[PendingConfirm], outcomes: PendingConfirm) -> None:
         share_outcomes(confirms, outcomes)

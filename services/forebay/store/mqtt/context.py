@@ -8,9 +8,9 @@ from forebay.api.v1alpha1 import BacklogOverflow, MqttSettings
 from forebay.common.clock import Clock, wall_ms
 from forebay.common.qualified_names import split
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.runtime.monitoring.throttled_log import NoticeLog
 from forebay.store.broker.mqtt_log import with_log
 from forebay.store.broker.table import Table
+from forebay.store.broker.unrouted import UnroutedMessages
 from forebay.store.budgets.memory_budget import MemoryBudget
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import Quotas
@@ -51,6 +51,7 @@ class Context:
         clock: Clock,
         report: Callable[[str, str, str], None],
         quotas: Quotas,
+        unrouted: UnroutedMessages,
     ) -> None:
         self.quotas = MqttQuotas(quotas, memory, lambda: self.settings.max_retained_bytes, self.trims_offline)
         self.table = table
@@ -66,9 +67,7 @@ class Context:
         Clients that are disconnected during a shutdown are expected to reconnect afterwards.
         """
         self._route = route
-        self._unrouted = NoticeLog(
-            "MQTT messages are dropped because no subscriber or queue takes them", clock.monotonic
-        )
+        self._unrouted = unrouted
         self.report = report
 
     def trims_offline(self) -> bool:
@@ -109,10 +108,7 @@ class Context:
     def count_unrouted(self, message: pb.Message) -> None:
         """Count a published message that matches no MQTT subscription and no queue binding."""
         self.drops["unrouted"] += 1
-        if self._unrouted.is_due(message.exchange):
-            remedy = "to keep them, bind a queue to their routing key"
-            host, _ = split(message.exchange)
-            self._unrouted.warn(message.exchange, virtual_host=host, routing_key=message.address, remedy=remedy)
+        self._unrouted.add("MQTT", message)
 
     def count_drops(self, client: ClientKey, cause: Drop, count: int = 1) -> None:
         """Count `count` dropped messages that were either published by a client or meant for it.

@@ -65,7 +65,7 @@ class MqttServer:
         `report` is called about dropped messages and full backlogs. It receives a reason code, a description, and the
         affected client ID, queue or virtual host.
         """
-        context = Context(broker.mqtt_state, broker.route, broker.memory, clock, report, broker.quotas)
+        context = Context(broker.mqtt_state, broker.route, broker.memory, clock, report, broker.quotas, broker.unrouted)
         groups = SharedGroups(context, broker)
         feeds = Feeds(broker.topology.changed, self._find_session, context.quotas.sessions)
         self.context = context

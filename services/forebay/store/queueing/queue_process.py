@@ -711,6 +711,11 @@ class QueueProcess:
         return self.live.core.messages if self.live else 0
 
     @property
+    def total_bytes(self) -> int:
+        """The size of the messages in all states; 0 unless the queue runs."""
+        return self.live.core.message_bytes if self.live else 0
+
+    @property
     def ready_messages(self) -> int:
         """The number of messages that are ready for delivery; 0 unless the queue runs."""
         return self.live.core.ready if self.live else 0

@@ -27,6 +27,7 @@ def confine(kind, spec, grant=GRANT):
         ("StoreQueue", "queueName", "events"),
         ("StoreQueue", "queueName", "audit"),
         ("StoreQueue", "bindings", ["audit"]),
+        ("StoreQueue", "mqttTopics", ["red/a", "+/a"]),
         ("StoreQueue", "virtualHost", "other"),
         ("StoreQueue", "bindings", ["red.a", "*.a"]),
         ("StoreQueue", "exchangeBindings", [{"exchange": "audit"}]),
@@ -89,7 +90,9 @@ def test_queue_keeps_its_default_binding_under_another_resource_name():
 
 
 def test_queue_without_a_record_of_its_admission_keeps_only_its_immutable_settings():
-    queue = resource("StoreQueue", "red.a", "red", maxLength=1, singleActiveConsumer=True, bindings=["#"])
+    queue = resource(
+        "StoreQueue", "red.a", "red", maxLength=1, singleActiveConsumer=True, bindings=["#"], mqttTopics=["#"]
+    )
     assert formerly_served(queue | {"status": {"ready": 1}})["spec"] == {"queueName": "red.a"}
 
 

@@ -39,7 +39,7 @@ def full_hosts(backlogs, sessions, others, *, trims=True):
         other_uses.add(host, 0, others[host])
     context = SimpleNamespace(quotas=quotas, settings=SimpleNamespace(max_backlog_bytes=1 << 40))
     log = SimpleNamespace(sizes=backlogs, feed_bytes=backlogs, index_bytes=backlogs.total(), count=1, size_bytes=0)
-    return {host for host, (shortage,) in BacklogSpace(context, None).measure(log).items() if shortage.may_trim}
+    return {host for host, (shortage,) in BacklogSpace(context, None, None).measure(log).items() if shortage.may_trim}
 
 
 def spread(rng, hosts):

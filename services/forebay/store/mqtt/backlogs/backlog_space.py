@@ -17,6 +17,7 @@ from typing import NamedTuple
 
 from forebay.common.qualified_names import split
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.broker.queue import Queue
 from forebay.store.budgets.alarms import HYSTERESIS
 from forebay.store.budgets.quotas import RESERVED_SHARE, Quota
 from forebay.store.mqtt.backlogs.feed import MESSAGE_BYTES, Feed
@@ -30,7 +31,6 @@ from forebay.store.mqtt.wire.topics import swap_separators
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import Full
-from forebay.store.queueing.queue_process import QueueProcess
 
 DISK_MARGIN = 0.1
 """Fraction by which a virtual host's undelivered MQTT messages may grow after its disk space is full."""
@@ -104,9 +104,7 @@ class BacklogSpace:
         """Measure the queues of the shared subscriptions, unless `TrimOffline` gives them limits of their own."""
         self.group_bytes = {}
         for queue in () if self._context.trims_offline() else self._groups.queues():
-            if queue.live:
-                sizes = self.group_bytes.setdefault(split(queue.spec.name)[0], {})
-                sizes[queue.spec.name] = queue.live.core.message_bytes
+            self.group_bytes.setdefault(split(queue.spec.name)[0], {})[queue.spec.name] = queue.total_bytes
         self._group_totals = {host: sum(sizes.values()) for host, sizes in self.group_bytes.items()}
 
     def stored_bytes(self, log: MessageLog, host: str) -> int:
@@ -201,12 +199,12 @@ class BacklogSpace:
         is_full = split(message.exchange)[0] in self.full
         return is_full and any(map(self._must_wait, self._matching(message.exchange, message.address)))
 
-    def _group_blocks(self, queue: QueueProcess) -> bool:
+    def _group_blocks(self, queue: Queue) -> bool:
         host = split(queue.spec.name)[0]
-        if host not in self.full or host not in self.group_bytes or not queue.live:
+        if host not in self.full or host not in self.group_bytes:
             return False
         keeps_up = queue.consumer_count and not queue.ready_messages
-        size = queue.live.core.message_bytes
+        size = queue.total_bytes
         return not keeps_up and any(not s.is_memory and size >= s.left for s in self._shortages.get(host, ()))
 
     def _must_wait(self, feed: Feed[ClientSession]) -> bool:
@@ -235,7 +233,7 @@ class BacklogSpace:
         if refused:
             admission.refuse(refused)
 
-    def review_group(self, incoming: IncomingBatch, queue: QueueProcess, admission: Admission) -> None:
+    def review_group(self, incoming: IncomingBatch, queue: Queue, admission: Admission) -> None:
         """Refuse a batch's messages for `queue` if it belongs to a shared subscription that has no space for them."""
         if queue.spec.name in self._groups.names and self._group_blocks(queue):
             self._refuse(incoming, admission, lambda _: True)

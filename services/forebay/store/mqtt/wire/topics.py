@@ -2,7 +2,7 @@
 
 from typing import Any, NamedTuple
 
-from forebay.protocols.store.topics import BRIDGE_STATES
+from forebay.protocols.store.topics import BRIDGE_STATES, binding_key
 from forebay.protocols.store.topics import swap_separators as swap_separators
 from forebay.store.mqtt.wire.errors import MqttError, Reason
 from forebay.store.mqtt.wire.fields import is_valid_text
@@ -59,7 +59,7 @@ class Filter(NamedTuple):
     @property
     def binding_key(self) -> str:
         """The topic filter as an AMQP binding key, the form that topic permissions are checked against."""
-        return swap_separators(self.pattern).replace("+", "*")
+        return binding_key(self.pattern)
 
 
 class TopicTree[T]:
