@@ -63,7 +63,7 @@ class Spill:
         self.losses = LossTracker()
         self.always_durable = settings.durability == "always"
         self.syncs_confirmations = False
-        """Whether a durable subscription must wait for the disk itself, because its writes do not."""
+        """Whether a durable subscription confirms samples only when they are on disk."""
         self._settings = settings
         self._service = service
         self._uid = uid
@@ -84,7 +84,9 @@ class Spill:
         self._supervisor.spawn("spill verification", self._verify_periodically, RESTART)
         self._share = FairShare(self._topology, self._router, self._measure, self._health.emit)
         self._fill = FillMonitor(self._topology)
-        self._watch = ServerWatch(self._topology, always_durable=self.always_durable)
+        self._watch = ServerWatch(
+            self._topology, always_durable=self.always_durable, confirms_samples=service == "conduitnode"
+        )
         if settings.is_service:
             self._supervisor.spawn("spill watch", self._watch.run, RESTART)
             self._supervisor.spawn("spill fill", self._fill.run, RESTART)
@@ -187,7 +189,7 @@ class Spill:
 
     def sync_confirmations(self, *, enabled: bool) -> None:
         """Set whether durable subscriptions confirm samples only when they are on disk, even if writes do not wait."""
-        self.syncs_confirmations = enabled and self._address.persistent and not self.always_durable
+        self.syncs_confirmations = enabled and self._address.persistent
         for predecessor in self._predecessors.values():
             predecessor.sync_confirmations(enabled=enabled)
 

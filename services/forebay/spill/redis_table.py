@@ -151,7 +151,8 @@ class RedisTable:
     @property
     def needs_sync(self) -> bool:
         """Whether changes must wait for a `sync_point` before they are confirmed to a sender."""
-        return self._host.syncs_confirmations
+        result = self.lease_holder.result
+        return self._host.syncs_confirmations and not (result and result.session.syncs_appends)
 
     def sync_point(self) -> Callable[[], Awaitable[None]]:
         """Return a function that waits until the changes so far are on Redis' disk. Other operations can run meanwhile.

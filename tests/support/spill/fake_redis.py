@@ -104,6 +104,7 @@ class FakeValkey(FakeServer):
         self.unacknowledged = 0
         """As a master, how far its offset is ahead of the last write, as it is after a WAIT."""
         self.appendfsync = "always"
+        self.skips_syncs = False
         self.info = {"redis_version": "8.0.0", "run_id": host, "aof_enabled": 1, "maxmemory_policy": "noeviction"}
         self.follow(master)
 
@@ -146,8 +147,8 @@ class FakeValkey(FakeServer):
     def _time(self):
         return [*map(str, divmod(round(time.monotonic() * 1e6), 10**6))]
 
-    def _config(self, _, name):
-        return [name, getattr(self, name)]
+    def _config(self, *_):
+        return ["appendfsync", self.appendfsync, "no-appendfsync-on-rewrite", "yes" if self.skips_syncs else "no"]
 
     def _info(self, *_):
         fields = {"role": "slave" if self.master else "master", "used_memory": 0, "maxmemory": 0, **self.info}

@@ -11,24 +11,26 @@ from forebay.spill.errors import SpillError
 from forebay.spill.redis.health import PROBE_INTERVAL
 from forebay.spill.redis.replies import parse_info
 from forebay.spill.redis.server import RedisServer
-from forebay.spill.redis.session import Channel
+from forebay.spill.redis.session import SKIP_SETTING, Channel
 from forebay.spill.redis.topology import Topology
 
 FAILOVER_REASON = "SpillFailoverUnsafe"
 SURPLUS_REASON = "SpillFailoverUnverified"
 SYNC_REASON = "SpillSyncSlow"
 UNVERIFIED_REASON = "SpillSyncUnverified"
+CONFIRMATIONS_REASON = "SpillConfirmationsSlow"
 
 
 class ServerWatch:
     """Checks all servers for disk and failover problems, and keeps the latest findings."""
 
-    def __init__(self, topology: Topology, *, always_durable: bool) -> None:
+    def __init__(self, topology: Topology, *, always_durable: bool, confirms_samples: bool) -> None:
         self.disk_problem = ""
         """An error message while a Redis server cannot save to disk and so refuses all writes; otherwise ""."""
         self._disk_warnings: dict[str, str] = {}
         self._topology = topology
         self._always_durable = always_durable
+        self._confirms_samples = confirms_samples
 
     @property
     def warnings(self) -> dict[str, str]:
@@ -68,7 +70,28 @@ class ServerWatch:
             found[REWRITE_REASON] = f"{problem}: {VOLUME_REMEDY}"
         if self._always_durable:
             found |= await _sync_warnings(server, has_log=persistence.get("aof_enabled") != "0")
+        if self._confirms_samples and server.session().is_sync_slow:
+            found |= await _confirmation_warnings(server)
         return found
+
+
+async def _confirmation_warnings(server: RedisServer) -> dict[str, str]:
+    """Return a warning, keyed by its reason, that says why durable subscriptions wait long for the disk."""
+    session = server.session()
+    appendfsync = await session.appendfsync()
+    if not session.is_sync_slow:
+        return {}  # The settings have just changed.
+    if appendfsync == "everysec":
+        cause = "syncs once a second: set appendfsync to always on the server"
+        cause += f", and {SKIP_SETTING} to no" if session.skips_syncs else ""
+    elif session.skips_syncs:
+        cause = f"syncs nothing during a snapshot or rewrite: set {SKIP_SETTING} to no on the server"
+    elif appendfsync == "always":
+        cause = "is slow to sync each write: give it a faster disk, or a faster connection"
+    else:
+        cause = "may sync only once a second: set appendfsync to always on the server, and grant the user +config|get"
+    effect = "deliver, drained and Shovels wait for the disk if a durable subscription matches their URI"
+    return {CONFIRMATIONS_REASON: f"{effect}, and {server} {cause}"}
 
 
 async def _sync_warnings(server: RedisServer, *, has_log: bool) -> dict[str, str]:
@@ -85,6 +108,9 @@ async def _sync_warnings(server: RedisServer, *, has_log: bool) -> dict[str, str
     if appendfsync not in ("always", ""):
         problem = f"{but} has appendfsync {appendfsync}, so writes are slow or unsynced"
         return {SYNC_REASON: f"{problem}: set appendfsync to always on the server, {otherwise}"}
+    if session.skips_syncs:
+        problem = f"{but} syncs nothing during a snapshot or rewrite, so writes are slow or unsynced"
+        return {SYNC_REASON: f"{problem}: set {SKIP_SETTING} to no on the server, {otherwise}"}
     if not (appendfsync or session.waits_for_syncs):
         problem = f"{but} hides its appendfsync, and can confirm writes before they are synced unless that is always"
         without_config = (

@@ -12,7 +12,7 @@ from redis.exceptions import AuthenticationError, RedisError, ResponseError
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis import scripts
 from forebay.spill.redis.address import Address, Deployment, Endpoint
-from forebay.spill.redis.background_sync import until_background_sync
+from forebay.spill.redis.background_sync import count_interruptions, until_background_sync
 from forebay.spill.redis.cluster_identity import ClusterIdentity
 from forebay.spill.redis.connection import PipelinedConnection, Send, new_connection
 from forebay.spill.redis.replies import Reply, parse_info
@@ -30,6 +30,10 @@ SLOW_SYNCS = 3
 
 This inference is used when the server does not allow reading its configuration.
 """
+SLOW_WARNING_SECONDS = 300.0
+"""Seconds for which a slow wait for the disk is reported after it has ended."""
+SKIP_SETTING = "no-appendfsync-on-rewrite"
+READ_SETTINGS: Command = ("CONFIG", "GET", "appendfsync", SKIP_SETTING)
 ACL_REMEDY = "allow the user to run INFO, EVAL, EVALSHA, WAITAOF and all stream commands"
 MINIMUM_VERSION = (7, 2)
 MINIMUM_WITHOUT_AOF = (7, 0)
@@ -38,7 +42,7 @@ MINIMUM_WITHOUT_AOF = (7, 0)
 The Lua scripts declare script flags, which older versions do not support.
 """
 EXACT_WAITAOF_VERSION = (8, 0)
-"""The first Redis version in which WAITAOF replies only after the data is really synced to disk.
+"""The first Redis version in which WAITAOF replies only after the data is synced to disk, unless a rewrite begins.
 
 Valkey and older Redis versions can reply too early: https://github.com/redis/redis/pull/13793.
 """
@@ -90,6 +94,10 @@ class RedisSession:
         """ID of the server process, which changes with every restart."""
         self.waits_for_syncs = False
         """Whether this server's WAITAOF is known to wait for the disk, whatever its `appendfsync` setting."""
+        self.skips_syncs = False
+        """Whether the server is known to sync nothing while it writes a snapshot or rewrites its append-only file."""
+        self._appendfsync = ""
+        self._slow_until = -math.inf
         self._settings_denied_at = -math.inf
         self._slow_syncs = 0
         self.lost: asyncio.Future[SpillUnavailableError] = asyncio.get_running_loop().create_future()
@@ -118,9 +126,9 @@ class RedisSession:
         With `is_synced`, the function also waits until the writes are on disk. If writes are guarded against a Sentinel
         failover, it also waits for the replicas.
         """
-        send: Send = partial(self._run, connection)
-        if is_synced:
-            send = partial(self._run_synced, connection)
+        send: Send = partial(run_durably if is_synced else self._run, connection)
+        if connection is self._append:
+            send = partial(self._run_append, send)
         if self._guard:
             send = partial(self._guard.run, send)
         return GroupCommitter(send).run if is_synced or self._guard else send
@@ -130,27 +138,57 @@ class RedisSession:
         """The reason why a planned Sentinel failover could currently lose confirmed writes, or None."""
         return self._guard.risk if self._guard else None
 
+    @property
+    def syncs_appends(self) -> bool:
+        """Whether the reply to an append means the disk, because of `durability: always`, so that `sync` is needless.
+
+        A server that hides its settings, and whose WAITAOF proves nothing, is trusted, with a warning.
+        """
+        if self._settings.durability != "always":
+            return False
+        return self._syncs_each_write if self._appendfsync else not self.waits_for_syncs
+
+    @property
+    def _syncs_each_write(self) -> bool:
+        return self._appendfsync == "always" and not self.skips_syncs
+
+    @property
+    def is_sync_slow(self) -> bool:
+        """Whether a wait for the disk is slow now, or was slow recently."""
+        return time.monotonic() < self._slow_until
+
+    def _record_settings(self, reply: Reply) -> None:
+        """Record the result of `READ_SETTINGS`. Hosted servers often forbid that command, or return nothing."""
+        words = [] if isinstance(reply, ResponseError) else [word.decode() for word in reply]
+        settings = dict(zip(words[::2], words[1::2], strict=False))
+        found = settings.get("appendfsync", ""), settings.get(SKIP_SETTING) == "yes"
+        if found != (self._appendfsync, self.skips_syncs):
+            self._appendfsync, self.skips_syncs = found
+            self._slow_until = -math.inf
+
     async def appendfsync(self) -> str:
-        """Return the Redis server's `appendfsync` setting, or "" if it is unknown.
+        """Read the Redis server's settings again, and return `appendfsync`, or "" if it is unknown.
 
         If the server does not allow reading the setting, but its recent disk syncs were slow, return `everysec`. Raises
         `SpillUnavailableError`.
         """
         if time.monotonic() >= self._settings_denied_at + DENIED_SECONDS:
-            (reply,) = await self._read([("CONFIG", "GET", "appendfsync")])
-            if setting := _setting(reply):
-                return setting
+            self._record_settings(*await self._read([READ_SETTINGS]))
+            if self._appendfsync:
+                return self._appendfsync
             self._settings_denied_at = time.monotonic()
         return "everysec" if self._slow_syncs >= SLOW_SYNCS else ""
 
     async def _run(self, connection: PipelinedConnection, commands: Sequence[Command]) -> list[Reply]:
         return await connection.run(commands, self._settings.answer_timeout)
 
-    async def _run_synced(self, connection: PipelinedConnection, commands: Sequence[Command]) -> list[Reply]:
+    async def _run_append(self, send: Send, commands: Sequence[Command]) -> list[Reply]:
         began = time.monotonic()
-        replies = await run_durably(connection, commands)
+        replies = await send(commands)
         is_slow = time.monotonic() - began > SLOW_SYNC_SECONDS
         self._slow_syncs = self._slow_syncs + 1 if is_slow else 0
+        if self._slow_syncs >= SLOW_SYNCS and self._syncs_each_write:
+            self._slow_until = time.monotonic() + SLOW_WARNING_SECONDS
         return replies
 
     async def open(self) -> None:
@@ -184,21 +222,32 @@ class RedisSession:
         return await run_durably(self._fence, commands)
 
     async def sync(self, marker: str) -> None:
-        """Wait until all writes that the server has answered are on its disk, whatever its `appendfsync` setting.
+        """Wait until all writes that the server has answered are on its disk, whatever its settings.
 
         `marker` is a key on this server that may be overwritten. Raises `SpillUnavailableError`.
         """
-        if await self.appendfsync() == "always":
+        await self.appendfsync()
+        if self._syncs_each_write:
             return
         (reply,) = await self._send_markers([scripts.with_text(scripts.FENCE.call([marker]))])
         if isinstance(reply, ResponseError):
             raise SpillUnavailableError(f"cannot confirm that the entries are on disk: {reply}")
 
     async def _run_markers(self, commands: Sequence[Command]) -> list[Reply]:
-        replies = await run_durably(self._fence, commands)
-        if not self.waits_for_syncs:
-            await until_background_sync(self._read, WAITAOF_TIMEOUT)
-        return replies
+        timer = asyncio.get_running_loop().call_later(SLOW_SYNC_SECONDS, setattr, self, "_slow_until", math.inf)
+        interruptions = partial(count_interruptions, self._read, skips_syncs=self.skips_syncs)
+        try:
+            before = await interruptions()
+            while True:
+                replies = await run_durably(self._fence, commands)
+                if not (self.waits_for_syncs or self._appendfsync == "always"):
+                    await until_background_sync(self._read, WAITAOF_TIMEOUT)
+                if (after := await interruptions()) == before:
+                    return replies
+                before = after
+        finally:
+            timer.cancel()
+            self._slow_until = min(self._slow_until, time.monotonic() + SLOW_WARNING_SECONDS)
 
     def fail(self, error: SpillUnavailableError) -> None:
         """End the session, because a connection broke or the server is no longer a master."""
@@ -246,13 +295,14 @@ class RedisSession:
         if not self._address.persistent:
             # A hosted server may hide its run id. Verification finds a loss without it.
             return info.get("run_id") or "0"
-        commands: list[Command] = [("CONFIG", "GET", "appendfsync"), ("WAITAOF", 0, 0, 0)]
-        appendfsync, waited = await connection.run(commands, self._settings.connect_timeout)
+        commands: list[Command] = [READ_SETTINGS, ("WAITAOF", 0, 0, 0)]
+        settings, waited = await connection.run(commands, self._settings.connect_timeout)
         if isinstance(waited, ResponseError):
             raise SpillCheckError("acl", str(waited), ACL_REMEDY)
         is_valkey = "valkey_version" in info
         self.waits_for_syncs = not is_valkey and _numbers(info["redis_version"]) >= EXACT_WAITAOF_VERSION
-        check_sync(_setting(appendfsync))
+        self._record_settings(settings)
+        check_sync(self._appendfsync)
         if not info.get("run_id"):
             raise SpillCheckError("run_id", "", f"use a server whose INFO shows it, to notice restarts, {OPT_OUT}")
         return info["run_id"]
@@ -266,14 +316,6 @@ class RedisSession:
             if isinstance(slots, ResponseError):
                 raise SpillUnavailableError(f"cannot check which Redis Cluster the server belongs to: {slots}")
             self._identity.check(slots, self._endpoint)
-
-
-def _setting(reply: Reply) -> str:
-    """Return the setting's value from the result of CONFIG GET, or "" if the result is an error or is empty.
-
-    Hosted servers often forbid that command, or return nothing.
-    """
-    return "" if isinstance(reply, ResponseError) or not reply else str(reply[1].decode())
 
 
 class GroupCommitter:
