@@ -13,6 +13,10 @@ class Failure(NamedTuple):
     notice: str
     extra: str
     """A human-readable description of where and why the message failed."""
+    handler_error: bool = False
+    """See `Dropped.handler_error`."""
+    is_conclusive: bool = False
+    """Whether the recipient knows that no retransmitted copy of the message can have another outcome."""
 
 
 @dataclass(frozen=True)
@@ -27,6 +31,11 @@ class Dropped:
     """The intended recipient, as `name@domain`."""
     extra: str
     """A human-readable description of where and why the message was dropped."""
+    handler_error: bool = False
+    """With `skal-drop-rejected`, whether the recipient's handler raised an exception or is missing.
+
+    It is False if the recipient called `reject`.
+    """
 
 
 @dataclass(frozen=True)
@@ -63,4 +72,4 @@ def undelivered(failure: Failure, marker: Marker, recipient: str) -> Undelivered
     """Return the event that reports a message's failure."""
     if failure.notice == OUTCOME_UNKNOWN:
         return OutcomeUnknown(marker, recipient, failure.extra)
-    return Dropped(failure.notice, marker, recipient, failure.extra)
+    return Dropped(failure.notice, marker, recipient, failure.extra, failure.handler_error)

@@ -18,7 +18,7 @@ def receipt_for(parcel: pb.Parcel, outcome: pb.Outcome, failure: Failure | None 
         ttl=CONTROL_TTL,
     )
     if failure:
-        receipt.notice, receipt.extra = failure
+        receipt.notice, receipt.extra, receipt.handler_error, receipt.conclusive = failure
     return receipt
 
 
@@ -28,4 +28,5 @@ def failure_of(receipt: pb.Receipt) -> Failure:
     If the receipt names no reason, and this release does not recognize its outcome code, the reason is
     `OUTCOME_UNKNOWN`.
     """
-    return Failure(receipt.notice or DROP_NAMES.get(receipt.outcome, OUTCOME_UNKNOWN), receipt.extra)
+    notice = receipt.notice or DROP_NAMES.get(receipt.outcome, OUTCOME_UNKNOWN)
+    return Failure(notice, receipt.extra, receipt.handler_error, receipt.conclusive)

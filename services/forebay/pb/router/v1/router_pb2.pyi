@@ -328,7 +328,7 @@ class Signal(_message.Message):
     def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., kind: _Optional[_Union[SignalKind, str]] = ..., ttl: _Optional[int] = ..., probe: _Optional[_Union[WaitProbe, _Mapping]] = ..., stalled_seconds: _Optional[float] = ...) -> None: ...
 
 class Receipt(_message.Message):
-    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "outcome", "flags", "extra", "ttl", "notice", "load", "prefetch", "concurrent", "member", "part_of", "sequential")
+    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "outcome", "flags", "extra", "ttl", "notice", "load", "prefetch", "concurrent", "member", "part_of", "sequential", "handler_error", "conclusive")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -345,6 +345,8 @@ class Receipt(_message.Message):
     MEMBER_FIELD_NUMBER: _ClassVar[int]
     PART_OF_FIELD_NUMBER: _ClassVar[int]
     SEQUENTIAL_FIELD_NUMBER: _ClassVar[int]
+    HANDLER_ERROR_FIELD_NUMBER: _ClassVar[int]
+    CONCLUSIVE_FIELD_NUMBER: _ClassVar[int]
     sender: str
     recipient: str
     incarnation: int
@@ -361,7 +363,9 @@ class Receipt(_message.Message):
     member: int
     part_of: int
     sequential: bool
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., flags: _Optional[int] = ..., extra: _Optional[str] = ..., ttl: _Optional[int] = ..., notice: _Optional[str] = ..., load: _Optional[int] = ..., prefetch: _Optional[int] = ..., concurrent: _Optional[bool] = ..., member: _Optional[int] = ..., part_of: _Optional[int] = ..., sequential: _Optional[bool] = ...) -> None: ...
+    handler_error: bool
+    conclusive: bool
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., flags: _Optional[int] = ..., extra: _Optional[str] = ..., ttl: _Optional[int] = ..., notice: _Optional[str] = ..., load: _Optional[int] = ..., prefetch: _Optional[int] = ..., concurrent: _Optional[bool] = ..., member: _Optional[int] = ..., part_of: _Optional[int] = ..., sequential: _Optional[bool] = ..., handler_error: _Optional[bool] = ..., conclusive: _Optional[bool] = ...) -> None: ...
 
 class Obituary(_message.Message):
     __slots__ = ("id", "process", "threads", "reason", "late", "since_ms", "age_ms")

@@ -16,7 +16,7 @@ from forebay.protocols.router.endpoint.broadcast_flow import BroadcastFlow
 from forebay.protocols.router.endpoint.broadcast_gaps import BroadcastGaps
 from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
 from forebay.protocols.router.endpoint.thread import Thread
-from forebay.protocols.router.endpoint.thread_state import FINISHING, RUNNING, Arrival
+from forebay.protocols.router.endpoint.thread_state import FINISHING, RUNNING, STOPPED, Arrival
 from forebay.protocols.router.endpoint.upstream import NO_UPSTREAM, Upstream
 from forebay.protocols.router.endpoint.wait_probes import ProbeHost, WaitProbes
 from forebay.protocols.router.events import Crashed, Failure
@@ -49,7 +49,7 @@ from forebay.protocols.router.skal import (
 
 MAX_RECEIPT_COUNT = 2**32 - 1
 _NAME = attrgetter("name")
-_IN_DOUBT = Failure(OUTCOME_UNKNOWN, "the subscriber may have received this message before its router failed")
+_IN_DOUBT = Failure(OUTCOME_UNKNOWN, "an earlier member of this name may have received this message")
 
 log = LibraryLogger(__name__)
 
@@ -135,17 +135,23 @@ class InboundDispatcher:
         process = self._process
         thread = process.local(parcel.recipient)
         if thread is None:
-            self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"in process {process.name}")
+            failure = Failure(DROP_NO_RECIPIENT, f"in process {process.name}", is_conclusive=_is_new_job(parcel))
+            self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, failure)
             return
         if thread.state is not RUNNING and not self._accepts_late(parcel, thread):
-            self._refuse(parcel, pb.OUTCOME_SHUTDOWN, DROP_SHUTDOWN, f"in process {process.name}")
+            # Until it has stopped, the thread would still accept a copy.
+            is_conclusive = thread.state >= STOPPED and _is_new_job(parcel)
+            failure = Failure(DROP_SHUTDOWN, f"in process {process.name}", is_conclusive=is_conclusive)
+            self._refuse(parcel, pb.OUTCOME_SHUTDOWN, failure)
             return
         if parcel.group and not process.filters.is_member(parcel.group, thread.name):
-            self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"{thread.address} has left the group")
+            self._refuse(
+                parcel, pb.OUTCOME_NO_RECIPIENT, Failure(DROP_NO_RECIPIENT, f"{thread.address} has left the group")
+            )
             return
         if not (thread.has_handler or parcel.flags & REPLY):
             self._sequences.check(parcel)  # A reply that follows this batch must not wait for it.
-            self._refuse(parcel, pb.OUTCOME_SHUTDOWN, *thread.no_handler)
+            self._refuse(parcel, pb.OUTCOME_SHUTDOWN, thread.no_handler)
             return
         self._accept(parcel, messages, thread)
 
@@ -199,9 +205,8 @@ class InboundDispatcher:
     def _take_copy(self, copy: pb.Parcel, messages: list[Message], thread: Thread) -> None:
         """Deliver a retransmitted batch, skipping the messages that its sender lists as already acknowledged.
 
-        If the endpoint serves a named `Subscribe` stream, an earlier stream with that name may have received the
-        original batch. In that case, messages addressed to the endpoint are marked as redelivered, and load-balanced
-        messages are refused.
+        An earlier endpoint with the same name may have received the original batch. In that case, load-balanced
+        messages are refused. For a named `Subscribe` stream, other messages are marked as redelivered.
         """
         settled = set(copy.settled)
         messages = [message for message in messages if message.sequence not in settled]
@@ -218,7 +223,7 @@ class InboundDispatcher:
         self._take(copy, messages, thread)
 
     def _is_in_doubt(self, copy: pb.Parcel, thread: Thread) -> bool:
-        if not (self.subscription and self.subscription.name) or copy.member == thread.incarnation:
+        if not (copy.group or (self.subscription and self.subscription.name)) or copy.member == thread.incarnation:
             return False
         return self._sequences.may_have_reached_predecessor(copy)
 
@@ -245,7 +250,7 @@ class InboundDispatcher:
         """
         thread = self._process.local(probe.recipient)
         if thread is None:
-            self._refuse(probe, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"in process {self._process.name}")
+            self._refuse(probe, pb.OUTCOME_NO_RECIPIENT, Failure(DROP_NO_RECIPIENT, f"in process {self._process.name}"))
         elif probe.flags & REQUEST:
             # An earlier thread of this name received the messages before this thread's first.
             if (last := min(probe.first, self._sequences.first_received(probe) - 1)) > 0:
@@ -267,19 +272,19 @@ class InboundDispatcher:
         receipt.first, receipt.count = first, count
         self._process.outgoing.receipt(receipt)
 
-    def _refuse(self, parcel: pb.Parcel, outcome: pb.Outcome, notice: str, extra: str) -> None:
+    def _refuse(self, parcel: pb.Parcel, outcome: pb.Outcome, failure: Failure) -> None:
         outgoing = self._process.outgoing
         if parcel.count:
-            outgoing.count(notice, min(parcel.count, len(parcel.messages) + 1))
+            outgoing.count(failure.notice, min(parcel.count, len(parcel.messages) + 1))
         if not parcel.flags & MULTICAST:
-            outgoing.receipt(receipt_for(parcel, outcome, Failure(notice, extra)))
+            outgoing.receipt(receipt_for(parcel, outcome, failure))
 
     def _unreadable(self, parcel: pb.Parcel, error: DecodeError) -> None:
         log.error("cannot decode a batch of received messages", sender=parcel.sender, recipient=parcel.recipient)
         if thread := self._process.threads.get(parcel.held_for):  # Otherwise the rest of its backlog would never come.
             self.broadcasts.received_held(parcel, thread)
         extra = f"process {self._process.name} cannot decode the parcel: {error}"
-        self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_UNREADABLE, extra)
+        self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, Failure(DROP_UNREADABLE, extra))
 
     def _multicast(self, parcel: pb.Parcel, messages: list[Message]) -> None:
         """Deliver a batch of broadcasts to each group member in this process whose filter matches.
@@ -432,13 +437,17 @@ class InboundDispatcher:
                     resolve = self._resolve_part if receipt.part_of else self._resolve
                     resolve(receipt, outbox, thread)
                 elif not receipt.flags & CONFIRM:
-                    outbox.probe_answered(receipt.first)
+                    self._probe_answered(receipt, outbox)
                 elif receipt.outcome != pb.OUTCOME_RECEIVED:
                     thread.report_unconfirmed(outbox, range(outbox.floor), receipt.extra)
                 if outbox.waiting:
                     self._process.outgoing.ready(outbox)
             elif balancing := outboxes.balancers.get(receipt.incarnation):
                 balancing[0].probe_answered(receipt)
+
+    def _probe_answered(self, receipt: pb.Receipt, outbox: Outbox) -> None:
+        if receipt.outcome == pb.OUTCOME_RECEIVED or not outbox.awaits_refusals(self._process.clock.monotonic()):
+            outbox.probe_answered(receipt.first)
 
     def _request_probe_answered(self, receipt: pb.Receipt) -> None:
         if receipt.outcome == pb.OUTCOME_NO_RECIPIENT and (sender := self._process.local(receipt.sender)):
@@ -452,7 +461,7 @@ class InboundDispatcher:
         elif receipt.outcome == pb.OUTCOME_HANDLED:
             outbox.confirmations.settle(part.first, part.first + part.count, None)
         else:
-            thread.report_dropped(outbox, [part], *failure_of(receipt))
+            thread.report_dropped(outbox, [part], failure_of(receipt))
 
     def _resolve(self, receipt: pb.Receipt, outbox: Outbox, thread: OutcomeReporter) -> None:
         first, outcome = receipt.first, receipt.outcome
@@ -465,7 +474,7 @@ class InboundDispatcher:
         if outcome == pb.OUTCOME_HANDLED:
             outbox.confirmations.settle(first, end, None)
         elif outcome != pb.OUTCOME_RECEIVED:
-            thread.drop_receipt(outbox, chunks, receipt, failure_of(receipt).notice)
+            thread.drop_receipt(outbox, chunks, receipt)
         elif outbox.confirmations:
             outbox.confirmations.received(first, end)
         thread.gate.received(outbox)
@@ -492,3 +501,8 @@ class InboundDispatcher:
     def forget(self, address: str) -> None:
         """Forget the sequence numbers of the messages received for a Router thread that has ended."""
         self._sequences.forget_recipient(address)
+
+
+def _is_new_job(parcel: pb.Parcel) -> bool:
+    """Return whether a batch is the first transmission of load-balanced messages."""
+    return bool(parcel.group) and not parcel.flags & RETRANSMITTED

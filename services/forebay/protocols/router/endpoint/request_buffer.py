@@ -299,7 +299,7 @@ class RequestBuffer:
             ttl=CONTROL_TTL,
         )
         if failure:
-            receipt.notice, receipt.extra = failure
+            receipt.notice, receipt.extra, receipt.handler_error, receipt.conclusive = failure
         self._settled = _SettledRun(receipt, head, failure, part_of, message.sequence, message.sequence + count)
         self.receipt(receipt)
 

@@ -38,8 +38,8 @@ class _OpenParcel:
     may_have_copy: bool = False
     """Whether the sender may have transmitted this load-balanced batch twice.
 
-    It is set when this or a later batch is resent. If the batch were then refused, the sender could not tell whether
-    the other copy was handled.
+    It is set when this or a later batch is resent. If the batch were then refused, a sender that does not read
+    `Receipt.conclusive` could not tell whether the other copy was handled.
     """
     failures: list[tuple[Message, Failure]] = field(default_factory=list)
     """The failed messages of this batch, with their failures, that the sender has not been told about.
@@ -119,6 +119,8 @@ class Settlements:
         """Report the outcome of `count` consecutive messages, from `message` on. A failure concerns only one."""
         if opened.group and message.head.flags & CONFIRM:
             self.member.finished()
+            # This thread skips any copy of the message as a duplicate, and a successor refuses it.
+            failure = failure and failure._replace(is_conclusive=True)
             self._outgoing.settled(message, failure, len(self.open), 0, count)
         elif message.head.flags & CONFIRM:
             self._outgoing.settled(message, failure, 0, opened.envelope.first if opened.is_divided else 0, count)
