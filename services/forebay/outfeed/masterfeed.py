@@ -334,9 +334,12 @@ class Masterfeed:
                 batch.peers.append(peers)
                 pending[article.key] = batch
                 verdicts.append(_ACCEPTED)
-            else:
+            elif self.routing.rules:
                 self._storage.history.add_batch([article.key], now)
                 verdicts.append(_NO_PEER)
+            else:
+                # No filter has decided against the article, so it may be offered again.
+                verdicts.append(_NO_PEERFEED)
 
     def _address(self, article: Article, names: Sequence[str], batch: Batch) -> IntakeResult:
         """Add an article to `batch` for the peers in `names`, without applying routing rules.
@@ -460,6 +463,7 @@ _MISMATCH = "header Message-ID does not match the command's message-id"
 _ACCEPTED = IntakeResult(Verdict.ACCEPTED)
 _DUPLICATE = IntakeResult(Verdict.DUPLICATE)
 _NO_PEER = IntakeResult(Verdict.NO_PEER)
+_NO_PEERFEED = IntakeResult(Verdict.NO_PEER, "the Outfeed has no Peerfeed: create one")
 
 
 def _rejected(content: bytes, error: ArticleError) -> IntakeResult:

@@ -297,10 +297,10 @@ def _runs(first: int, results: Sequence[IntakeResult]) -> Iterator[pb.Verdict]:
     Consecutive articles with the same result share one message. A rejected article always gets a message of its own,
     which carries its reason and message ID.
     """
-    for verdict, run in groupby(results, key=attrgetter("verdict")):
+    for (verdict, reason), run in groupby(results, key=attrgetter("verdict", "reason")):
         items = list(run)
         if verdict is not Verdict.REJECTED:
-            yield pb.Verdict(first=first, count=len(items), outcome=_OUTCOMES[verdict])
+            yield pb.Verdict(first=first, count=len(items), outcome=_OUTCOMES[verdict], reason=reason)
             first += len(items)
             continue
         for item in items:

@@ -9,6 +9,7 @@ from forebay.client.conduitservice import ConduitClient, Consumer, Publisher
 from forebay.common.grpc.proto_wire import field_header
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Message
+from forebay.protocols.conduit.audience import NO_DURABLE
 from forebay.protocols.conduit.deliver_call import DeliverCall
 from forebay.shovel.endpoints import BATCH_MESSAGES, FIRST_HOP, Envelope, Location, Outcome, Source, Stream
 
@@ -21,6 +22,7 @@ BODY = Message.BODY_FIELD_NUMBER
 URI_HEADER = "x-conduit-uri"
 PEER_HEADER = "x-conduit-peer"
 TIME_HEADER = "x-conduit-time"
+DURABLE_REMEDY = "; or, for a device, which cannot have one, set durable: false in the Shovel's destination"
 
 
 class SubscriptionReader(Source):
@@ -98,7 +100,7 @@ class SampleWriter:
         publisher = self._publisher
         # Unlike `Publisher.deliver`, this returns after one attempt, so that the shovel can report why it waits.
         if obstacle := await publisher.obstacle(durable=self._durable, skip_suspended=self._skip_suspended):
-            return Outcome(list(batch), obstacle)
+            return Outcome(list(batch), obstacle + (DURABLE_REMEDY if obstacle == NO_DURABLE else ""))
         samples = [envelope.message.body for envelope in batch]
         call = DeliverCall(samples, durable=self._durable, skip_suspended=self._skip_suspended)
         result, verdict = await publisher.attempt(call)

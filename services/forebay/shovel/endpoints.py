@@ -125,7 +125,7 @@ def parse_hops(header: str) -> int:
 class Outcome:
     """The result of one attempt to deliver a message batch to a shovel's destination.
 
-    A message counts as confirmed unless it is listed in `retry` or `undeliverable`.
+    A message counts as confirmed unless it is listed in `retry`, `undeliverable` or `raised`.
     """
 
     retry: list[Envelope] = field(default_factory=list)
@@ -134,6 +134,8 @@ class Outcome:
     """The reason why the messages in `retry` were not delivered. If it is empty, they can be resent without a delay."""
     undeliverable: list[tuple[Envelope, str]] = field(default_factory=list)
     """The messages that the destination refuses to accept, each with the reason."""
+    raised: list[tuple[Envelope, str]] = field(default_factory=list)
+    """The messages at which the recipient's handler has raised an exception, each with the reason."""
     duplicates: int = 0
     """Number of confirmed messages that the destination already had."""
 

@@ -15,7 +15,7 @@ class ArticleWriter:
     """A shovel destination that sends each message body to an Outfeed as a Usenet article.
 
     An article that none of the Outfeed's peers wants counts as delivered, because the Outfeed has filtered it out on
-    purpose.
+    purpose. While the Outfeed has no peer at all, the article is retried.
     """
 
     def __init__(self, client: OutfeedClient) -> None:
@@ -31,6 +31,9 @@ class ArticleWriter:
             async for verdict in self._client.offer((envelope.message.body for envelope in batch), SETTINGS):
                 if verdict.outcome == pb.OUTCOME_REJECTED:
                     outcome.undeliverable.append((batch[verdict.first], verdict.reason))
+                elif verdict.outcome == pb.OUTCOME_NO_PEER and verdict.reason:
+                    outcome.retry += batch[verdict.first : verdict.first + verdict.count]
+                    outcome.problem = verdict.reason
                 elif verdict.outcome == pb.OUTCOME_DUPLICATE:
                     outcome.duplicates += verdict.count
         except ArticleTooLargeError as error:

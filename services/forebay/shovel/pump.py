@@ -27,6 +27,8 @@ from forebay.shovel.sender import BACKOFF, Sender, describe, without
 
 POLL_SECONDS = 1.0
 """Interval between polls of the source's backlog."""
+RETRY_POLL_SECONDS = 0.05
+"""Interval between looks for new messages and due retries, while messages wait after a handler's exception."""
 
 
 class ReadAhead:
@@ -62,15 +64,18 @@ class ReadAhead:
         self._bytes += size_of(envelopes)
         self._arrived.set()
 
-    async def take(self) -> list[Envelope]:
-        """Wait until a message is buffered, and return the next batch of messages.
+    async def take(self, *, wait: bool = True) -> list[Envelope]:
+        """Return the next batch of messages. With `wait`, first wait until a message is buffered.
 
         Calling this also frees the buffer space of the previous batch, so the caller must have finished with that
         batch.
         """
         self._bytes -= self._taken_bytes
+        self._taken_bytes = 0
         self._taken.set()
         while not self._envelopes:
+            if not wait:
+                return []
             self._arrived.clear()
             await self._arrived.wait()
         totals = list(accumulate([len(envelope.content) for envelope in self._envelopes[:BATCH_MESSAGES]]))
@@ -112,7 +117,7 @@ class Pump:
         """Whether the shovel should disconnect from its source once the current message batch is finished."""
         self._giving_up = asyncio.Event()
         self._batch: Sequence[Envelope] = ()
-        """The batch of messages that is currently being delivered to the destination."""
+        """The messages that are being delivered or wait for a retry, and those whose acknowledgement waits for them."""
         self._delivered: list[Envelope] = []
         """The messages of the batch in flight that the destination has confirmed."""
         self._reconnected_at = -inf
@@ -177,7 +182,8 @@ class Pump:
         finally:
             await cancel_and_wait(moving, *working, *ending)
             self._busy_since = self._letters = None
-            self._forget_batch()
+            self._batch, self._delivered = (), []
+            self._destination.failing.waiting.clear()
             self._progress.dead_letters_waiting = 0
             # These problems concerned the batch in flight, which the source may never deliver again.
             self._progress.destination.problem = self._progress.dead_letter.problem = ""
@@ -214,10 +220,6 @@ class Pump:
             return list(takewhile(lambda item: id(item) in delivered, self._batch))
         return [sent for sent in self._batch if id(sent) in delivered]
 
-    def _forget_batch(self) -> None:
-        self._batch = ()
-        self._delivered = []
-
     async def _poll(self, source: Source) -> None:
         for polls in count():
             try:
@@ -238,15 +240,21 @@ class Pump:
         self._backoff.reset()
 
     async def _move(self, source: Source, ahead: ReadAhead, confirmed: asyncio.Queue[Sequence[Envelope]]) -> None:
+        failing = self._destination.failing
         while not (self._stopping.is_set() or self._finishing):
-            await self._move_batch(source, await ahead.take(), confirmed)
+            batch = await ahead.take(wait=not failing.waiting) if failing.has_room else []
+            self._batch = [*self._batch, *batch]
+            self._progress.hop_limited += len([sent for sent in batch if sent.hops >= self.max_hops])
+            if batch := [*failing.take_due(), *batch]:
+                await self._move_batch(source, batch, confirmed)
+            else:
+                await self._clock.sleep(RETRY_POLL_SECONDS)
+            del batch  # It may be large.
 
     async def _move_batch(
         self, source: Source, batch: Sequence[Envelope], confirmed: asyncio.Queue[Sequence[Envelope]]
     ) -> None:
         self._busy_since = self._clock.monotonic()
-        self._batch = batch
-        self._progress.hop_limited += len([sent for sent in batch if sent.hops >= self.max_hops])
         remainder = await self._destination.deliver(batch, self._count, give_up=self._letters is not None)
         if remainder.expired:
             source.expire(remainder.expired)
@@ -255,13 +263,18 @@ class Pump:
             return
         if remainder.undeliverable and self._letters:
             await self._letters.add(remainder.undeliverable)
-        if not source.cumulative:
-            batch = without(batch, [*remainder.expired, *(envelope for envelope, _ in remainder.undeliverable)])
+        kept = self._destination.failing.waiting
+        if source.cumulative:
+            waiting = set(map(id, kept))
+            batch = list(takewhile(lambda item: id(item) not in waiting, self._batch))
+            kept = list(self._batch[len(batch) :])
+        else:
+            batch = without(batch, [*kept, *remainder.expired, *(envelope for envelope, _ in remainder.undeliverable)])
         # The previous batch was being acknowledged during this delivery.
         await confirmed.join()
         if batch:
             confirmed.put_nowait(batch)
-        self._forget_batch()
+        self._batch, self._delivered = list(kept), list(without(self._delivered, batch)) if kept else []
         self._busy_since = None
 
     async def _acknowledge(self, source: Source, confirmed: asyncio.Queue[Sequence[Envelope]]) -> None:

@@ -162,7 +162,9 @@ class ThreadWriter:
         for envelope, error in zip(batch, receipts.result(), strict=True):
             if error is None:
                 continue
-            if _is_undeliverable(error):
+            if isinstance(error, router.DroppedError) and error.dropped.handler_error:
+                outcome.raised.append((envelope, str(error)))
+            elif _is_undeliverable(error):
                 outcome.undeliverable.append((envelope, str(error)))
             else:
                 outcome.retry.append(envelope)

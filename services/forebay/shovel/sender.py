@@ -14,6 +14,7 @@ from forebay.common.backoff import Backoff, BackoffSettings
 from forebay.common.clock import Clock
 from forebay.common.errors import ForebayError
 from forebay.shovel.endpoints import BATCH_MESSAGES, Destination, Envelope, GradualDestination, OpenDestination, Outcome
+from forebay.shovel.failing import FailingMessages
 from forebay.shovel.progress import EndpointHealth
 
 BACKOFF = BackoffSettings(0.1, 2.0)
@@ -48,6 +49,7 @@ class Sender:
 
     def __init__(self, open_destination: OpenDestination, health: EndpointHealth, clock: Clock, max_hops: int) -> None:
         self.health = health
+        self.failing = FailingMessages(clock)
         self._open = open_destination
         self._clock = clock
         self._max_hops = max_hops
@@ -77,7 +79,7 @@ class Sender:
         """Deliver a batch of messages with retries, and return those that were not delivered.
 
         If `give_up` is true, messages that the destination refuses to accept are returned. Otherwise they are retried
-        too.
+        too. Messages at which a handler has raised an exception are left in `failing`, for a later call.
 
         The callback `confirmed` is called after each attempt in which the destination confirmed messages. It gets those
         messages, and the number of them that were duplicates.
@@ -87,23 +89,27 @@ class Sender:
             sent, unsent = batch[: self._window], batch[self._window :]
             outcome = await self._attempt(sent)
             undeliverable = [envelope for envelope, _ in outcome.undeliverable]
-            if done := without(sent, [*outcome.retry, *undeliverable]):
+            raised = without([envelope for envelope, _ in outcome.raised], undeliverable)
+            if done := without(sent, [*outcome.retry, *undeliverable, *raised]):
                 confirmed(done, outcome.duplicates)
             if give_up:
                 remainder.undeliverable += outcome.undeliverable
-            left = without(sent, [*done, *undeliverable] if give_up else done) if len(done) < len(sent) else []
+            finished = [*done, *undeliverable] if give_up else done
+            left = without(sent, [*finished, *raised]) if len(done) < len(sent) else []
             if self._is_withdrawing and (left or unsent):
                 remainder.is_withdrawn = True
                 break
             stuck = outcome.undeliverable[0][1] if undeliverable and not give_up else ""
-            if len(left) < len(sent):
+            problem = stuck or outcome.problem or (outcome.raised[0][1] if raised else "")
+            if finished:
                 # A destination that takes some messages is slow, not failing.
                 self._backoff.reset()
                 self.health.report("")
-            elif stuck or outcome.problem:
-                self.health.fail(stuck or outcome.problem, undeliverable=bool(stuck))
-            if left and (stuck or outcome.problem):
-                await self._back_off(left[0])
+            elif problem:
+                self.health.fail(problem, undeliverable=bool(stuck))
+            is_outage = raised and not (finished or self.failing.handler_works)
+            if (left and (stuck or outcome.problem)) or is_outage:
+                await self._back_off((left or raised)[0])
             elif len(sent) == self._window:
                 self._window = min(self._window * WINDOW_GROWTH, BATCH_MESSAGES)
             batch = [*left, *unsent]
@@ -125,6 +131,7 @@ class Sender:
         looping = [item for item in batch if item.hops >= self._max_hops]
         outcome = await self._send(allowed) if (allowed := without(batch, looping)) else Outcome()
         outcome.undeliverable += [(item, _hop_limit(item.hops)) for item in looping]
+        self.failing.judge(batch, outcome)
         return outcome
 
     async def _send(self, batch: Sequence[Envelope]) -> Outcome:

@@ -95,7 +95,7 @@ async def test_redelivered_samples_are_deduplicated_but_a_new_subscription_is_no
     assert await bodies(target, "out", 35) == numbered(0, 35)
 
 
-async def test_conduit_destination_waits_for_a_subscriber_before_delivering(deployment, source):
+async def test_conduit_destination_waits_for_a_durable_subscription_before_delivering(deployment, source):
     node = await deployment.run("node", ConduitServer(deployment.directory(), "node"))
     spec = {"peers": [node.locator], "extras": {"fragments": {"maxSample": "64KiB"}}}
     device = await deployment.run("", ConduitServer(deployment.directory(), "device", await deployment.redis(), **spec))
@@ -103,7 +103,7 @@ async def test_conduit_destination_waits_for_a_subscriber_before_delivering(depl
     shovel = await deployment.shovel(
         destination={"conduit": {"name": "node", "uri": "/plant/set"}}, deadLetter=DEAD_LETTER
     )
-    await shovel.until(lambda view: "no subscriber" in view.destination.problem)
+    await shovel.until(lambda view: "create one; or, for a device" in view.destination.problem)
     assert await depth(source, "in") == 6
     received = []
     async with device.client() as client:

@@ -227,3 +227,11 @@ async def test_pause_that_cannot_be_stored_is_refused(harness, fake_connections)
         await harness.peers.set_paused(harness.peers["a"], True)
 
     assert not harness.peers["a"].paused_by_call
+
+
+async def test_article_that_arrived_without_any_peer_can_be_offered_again(harness, fake_connections):
+    (result,) = await harness.offer("early")
+    assert (result.verdict, result.reason) == (Verdict.NO_PEER, "the Outfeed has no Peerfeed: create one")
+    await harness.add("a")
+    (result,) = await harness.offer("early")
+    assert result.verdict is Verdict.ACCEPTED

@@ -467,3 +467,8 @@ async def test_replay_dead_letters_replays_selected_or_all_entries(with_dead_let
 async def test_every_rpc_is_unavailable_without_a_configuration(call):
     with pytest.raises(UnavailableError, match="no valid configuration"):
         await call(OutfeedServicer(FakeClock()))
+
+
+def test_verdict_says_whether_the_outfeed_has_no_peer_at_all():
+    runs = _runs(0, [NO_PEER._replace(reason="no Peerfeed")] * 2 + [NO_PEER])
+    assert [(run.count, run.reason) for run in runs] == [(2, "no Peerfeed"), (1, "")]

@@ -6,7 +6,7 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from forebay.api.v1alpha1.shovel import RouterDestination
+from forebay.api.v1alpha1.shovel import ConduitDestination, RouterDestination
 from forebay.client import ArticleTooLargeError, router
 from forebay.client.conduitservice import PublishResult
 from forebay.client.conduitservice.consumer import DurableDelivery
@@ -67,6 +67,8 @@ class FakeOutfeed(FakeService):
                 self.stored.append(article)
             elif self.refusal == "too large":
                 raise ArticleTooLargeError(at, 2, 1)
+            elif self.refusal == "no Peerfeed":
+                yield SimpleNamespace(first=at, count=1, outcome=outfeed_pb2.OUTCOME_NO_PEER, reason="no Peerfeed")
             else:
                 yield SimpleNamespace(first=at, count=1, outcome=outfeed_pb2.OUTCOME_REJECTED, reason="no Message-ID")
 
@@ -109,13 +111,16 @@ class FakeThread(FakeService):
         elif self.refusal == "outcome unknown":
             raise router.NoReplyError("the recipient has crashed")
         else:
-            raise router.DroppedError(SimpleNamespace(name=f"skal-drop-{self.refusal}", extra=""))
+            has_raised = self.refusal == "raised"
+            notice = "skal-drop-rejected" if has_raised else f"skal-drop-{self.refusal}"
+            raise router.DroppedError(SimpleNamespace(name=notice, extra="", handler_error=has_raised))
 
 
 TEMPORARY = {
     FakeStore: ["full", "unrouted", "blocked"],
     FakeConduitPublisher: ["no subscriber", "window full", "subscriber left", "session lost"],
-    FakeThread: ["no-recipient", "outcome unknown"],
+    FakeThread: ["no-recipient", "outcome unknown", "raised"],
+    FakeOutfeed: ["no Peerfeed"],
 }
 PERMANENT = {
     FakeStore: ["too large", "own address unrouted"],
@@ -146,7 +151,8 @@ async def test_destination_confirms_only_stored_messages_wherever_a_refusal_fall
         service = fake(refusal, subject)
         outcome = await service.writer().send(batch, lambda _: None)
         undeliverable = [envelope for envelope, _ in outcome.undeliverable]
-        assert set(bodies(without(batch, outcome.retry + undeliverable))) <= set(service.stored)
+        raised = [envelope for envelope, _ in outcome.raised]
+        assert set(bodies(without(batch, outcome.retry + undeliverable + raised))) <= set(service.stored)
         assert set(bodies(undeliverable)) <= ({subject} if refusal in PERMANENT[fake] else set())
 
 
@@ -159,6 +165,10 @@ def envelopes():
 async def test_sample_that_is_too_large_is_undeliverable_and_not_retried_forever():
     outcome = await FakeConduitPublisher("too large", BODIES[0]).writer().send(envelopes(), lambda _: None)
     assert bodies(envelope for envelope, _ in outcome.undeliverable) == BODIES[:1]
+
+
+def test_conduit_destination_needs_a_durable_subscription_by_default():
+    assert ConduitDestination(name="press", uri="/a").durable
 
 
 async def test_abandoned_send_to_a_thread_reports_only_the_handled_messages_and_sends_no_more():

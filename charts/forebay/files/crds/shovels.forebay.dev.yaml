@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ab5dce75d7824084fed1245c331fbd245e01d2109c7e6a2b772bbdcffc537710
+    forebay.dev/checksum: sha256:dde0b962052c0e4b859cc97ca5488ad9334904df6c4365c146a00962f51eda72
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1577,8 +1577,8 @@ spec:
                         - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")
                           message: expected lower-case letters, digits and '-', starting and ending with a letter or digit
                       uri:
-                        description: URI to which the shovel publishes reliable samples. The shovel waits while the URI has
-                          no subscriber.
+                        description: URI to which the shovel publishes reliable samples. The shovel waits while nothing can
+                          take them.
                         type: string
                         maxLength: 256
                         x-kubernetes-validations:
@@ -1586,9 +1586,10 @@ spec:
                           message: expected a URI without wildcards, e.g. /plant/oven-1/setpoint
                       durable:
                         description: Whether a sample counts as delivered only if a durable subscription stores it. If false,
-                          any subscriber is enough.
+                          any subscriber is enough, and the samples in its queue are lost when it ends. Use that for a device
+                          with an embedded node, which cannot have a durable subscription.
                         type: boolean
-                        default: false
+                        default: true
                       skipSuspended:
                         description: Whether the shovel stops waiting for an unreachable peer once another subscription has
                           the samples. This concerns suspended peers, which are unreachable but may still resume their sessions.

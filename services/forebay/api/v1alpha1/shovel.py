@@ -215,11 +215,12 @@ class ConduitDestination(Model):
     name: ServiceName
     """Name of the ConduitNode."""
     uri: ExactUri
-    """URI to which the shovel publishes reliable samples. The shovel waits while the URI has no subscriber."""
-    durable: bool = False
+    """URI to which the shovel publishes reliable samples. The shovel waits while nothing can take them."""
+    durable: bool = True
     """Whether a sample counts as delivered only if a durable subscription stores it.
 
-    If false, any subscriber is enough.
+    If false, any subscriber is enough, and the samples in its queue are lost when it ends. Use that for a device with
+    an embedded node, which cannot have a durable subscription.
     """
     skip_suspended: bool = False
     """Whether the shovel stops waiting for an unreachable peer once another subscription has the samples.

@@ -35,7 +35,7 @@ class IntakeResult(NamedTuple):
 
     verdict: Verdict
     reason: str = ""
-    """Reason for a rejection, in one line of printable ASCII."""
+    """Reason for a rejection, in one line of printable ASCII. With `NO_PEER`, it is set if there is no peer at all."""
     message_id: bytes = b""
     """The message ID of a rejected article, or empty if it is unknown.
 

@@ -186,7 +186,7 @@ async def test_shovel_skips_a_suspended_device(hub, start_device, uri):
     healthy, dead = await start_device(), await start_device()
     await (await hub.client.publisher(URI)).deliver([b"0"])
     await cut_off(hub, dead)
-    spec = ConduitDestination.model_validate({"name": "press", "uri": uri, "skipSuspended": True})
+    spec = ConduitDestination.model_validate({"name": "press", "uri": uri, "durable": False, "skipSuspended": True})
     batch = [SimpleNamespace(message=SimpleNamespace(body=b"1"))]
     async with open_uri(spec, (hub.server.address, None), "mover") as writer:
         assert await writer.send(batch, print) == Outcome()
@@ -199,7 +199,7 @@ async def test_shovel_repeats_its_batch_for_a_restarted_device_without_reporting
     dead = await start_device()
     await (await hub.client.publisher(URI)).deliver([b"0"])
     await cut_off(hub, dead)
-    spec = ConduitDestination.model_validate({"name": "press", "uri": URI})
+    spec = ConduitDestination.model_validate({"name": "press", "uri": URI, "durable": False})
     batch = [SimpleNamespace(message=SimpleNamespace(body=body)) for body in (b"1", b"2")]
     async with open_uri(spec, (hub.server.address, None), "mover") as writer:
         sending = asyncio.create_task(writer.send(batch, print))

@@ -155,7 +155,7 @@ class ShovelSender(Sender):
             site.directory("shovel"),
             {store.name: store, flow.node: site.nodes[flow.node]},
             source={"store": {"name": store.name, "queue": self.QUEUE}},
-            destination={"conduit": {"name": flow.node, "uri": flow.uri}},
+            destination={"conduit": {"name": flow.node, "uri": flow.uri, "durable": False}},
         )
         await site.start(shovel)
         self._store = await stack.enter_async_context(store.client())

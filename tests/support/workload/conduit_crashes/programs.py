@@ -77,7 +77,7 @@ async def open_shovel(site: Site, stack: AsyncExitStack, node: str, uri: str) ->
         site.directory("shovel"),
         {store.name: store, node: site.nodes[node]},
         source={"store": {"name": store.name, "queue": "commands"}},
-        destination={"conduit": {"name": node, "uri": uri, "skipSuspended": True}},
+        destination={"conduit": {"name": node, "uri": uri, "durable": False, "skipSuspended": True}},
     )
     await site.start(shovel)
     client = await stack.enter_async_context(store.client())
