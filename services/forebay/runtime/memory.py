@@ -191,7 +191,7 @@ class ProcessMemory:
                 gc.collect()
                 self._collect_at = _next_time(now, COLLECT_SECONDS)
             now = time.monotonic()
-            _release_free_memory()
+            release_free_memory()
             self._trim_at = _next_time(now, TRIM_SECONDS)
             return self._measure()
         return self._level()
@@ -221,7 +221,7 @@ class ProcessMemory:
         That is done if `COPIES` copies of the data would bring the process close to its memory limit.
         """
         if self.limit and resident_bytes() + COPIES * size > self._threshold(CRITICAL):
-            _release_free_memory()
+            release_free_memory()
 
     def _threshold(self, fraction: float) -> float:
         """Return the resident bytes at which the workload takes a fraction of the usable memory."""
@@ -244,7 +244,8 @@ class ProcessMemory:
         return Pressure((used + reserved >= space * self.high) + (used >= space * CRITICAL))
 
 
-def _release_free_memory() -> None:
+def release_free_memory() -> None:
+    """Make the C allocator return freed memory to the operating system."""
     if hasattr(_libc, "malloc_trim"):
         _libc.malloc_trim(0)
 

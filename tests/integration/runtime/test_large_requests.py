@@ -1,5 +1,6 @@
 """A server learns from the kernel how much its connections have received, and can end a call that is reading."""
 
+import asyncio
 import socket
 import sys
 
@@ -9,7 +10,7 @@ from grpc.aio import AioRpcError
 
 from forebay.common.errors import UnavailableError
 from forebay.common.grpc.status import from_rpc_error
-from forebay.runtime.grpc.connections import received_bytes
+from forebay.runtime.grpc.connections import pause_receiving, peer_address, received_bytes
 from support.common.eventually import eventually
 
 
@@ -40,3 +41,20 @@ async def test_ended_call_gets_the_error_and_leaves_nothing_behind(host, client,
     assert not incoming.readers
     assert await client.call(b"again") == b"again"
     assert not [record for record in caplog.records if record.levelname == "ERROR"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the guard needs Linux")
+async def test_paused_connection_keeps_its_call_and_its_request(host, client):
+    incoming, call = host._call_guard.incoming, client.chat("Chat")()
+    await call.write(b"hello")
+    assert await call.read() == b"hello"
+    (reader,) = await eventually(lambda: incoming.readers)
+    incoming.paused = {peer_address(reader.peer)}
+    pause_receiving(incoming.paused, is_paused=True)
+    await call.write(b"later")
+    reading = asyncio.create_task(call.read())
+    assert not (await asyncio.wait([reading], timeout=0.1))[0]
+    watching = asyncio.create_task(host._monitor.watch_requests(0))
+    assert await reading == b"later"
+    assert not incoming.paused
+    watching.cancel()

@@ -27,6 +27,7 @@ class FakeProcess:
 
     def __init__(self, used):
         self.used, self.now, self.measurements, self.refusals = used, 0.0, 0, []
+        self.paused = set()
         self.received = dict.fromkeys(range(1, 5), 10_000 * MIB)
         self.calls = {port: FakeReader(f"ipv6:%5B::1%5D:{port}", "Publish") for port in self.received}
         self.calls[4].method = "Consume"
@@ -35,10 +36,15 @@ class FakeProcess:
             lambda: BASE_BYTES + self.used * MIB,
             self._measure,
             lambda: self.now,
+            self._pause,
         )
         self.incoming.limit = BASE_BYTES + 1000 * MIB
         self.incoming.readers.update(dict.fromkeys(self.calls.values()))
         self.incoming.check()
+
+    def _pause(self, addresses, *, is_paused):
+        ports = {int(address.rpartition(":")[2]) for address in addresses}
+        self.paused = self.paused | ports if is_paused else self.paused - ports
 
     def _measure(self):
         self.measurements += 1
@@ -61,11 +67,10 @@ class FakeProcess:
 def test_only_the_connections_with_unfinished_requests_lose_their_calls():
     process = FakeProcess(100)
     process.receive(3, 50, is_complete=True)
-    process.now += FORGET_SECONDS
     for port in [1, 2] * 3:
-        process.receive(port, 50)
-    assert process.ended == []
-    process.receive(1, 60)
+        process.receive(port, 30)
+    assert (process.ended, process.paused) == ([], set())
+    process.receive(1, 150)
     assert process.ended == [1, 2]
     assert process.refusals == [("MEMORY_EXHAUSTED", process.calls[port].peer) for port in (1, 2)]
     assert process.calls[1].error.retry_after
@@ -73,11 +78,13 @@ def test_only_the_connections_with_unfinished_requests_lose_their_calls():
     assert process.ended == [1, 2]
 
 
-def test_quick_rise_ends_calls_early_including_idle_ones_of_a_method_that_gets_large_requests():
+def test_quick_rise_ends_calls_early_and_only_pauses_the_other_connections():
     process = FakeProcess(100)
     process.receive(1, 40, is_complete=True)
     process.receive(2, 250)
-    assert process.ended == [1, 2, 3]
+    assert (process.ended, process.paused) == ([2], {1, 3, 4})
+    process.incoming.resume()
+    assert not process.paused
 
 
 def test_consumer_goes_on_beside_a_publisher_on_its_connection():
@@ -87,12 +94,10 @@ def test_consumer_goes_on_beside_a_publisher_on_its_connection():
     assert process.ended == [1]
 
 
-@pytest.mark.parametrize(("sender", "ended"), [(1, [1]), (4, [4])])
-def test_consumer_ends_only_if_its_method_and_its_connection_have_large_requests(sender, ended):
+def test_consumer_ends_if_the_large_request_can_only_be_its_own():
     process = FakeProcess(600)
-    process.receive(4, 1, is_complete=True)
-    process.receive(sender, 200)
-    assert process.ended == ended
+    process.receive(4, 200)
+    assert process.ended == [4]
 
 
 def test_memory_that_is_filled_by_complete_requests_ends_no_call():

@@ -71,7 +71,7 @@ def test_resident_memory_can_be_measured_without_a_free_file_descriptor(monkeypa
 def test_free_memory_is_released_for_data_whose_copies_would_come_near_the_limit(monkeypatch, size_mib, releases):
     calls = []
     monkeypatch.setattr(memory, "resident_bytes", lambda: BASE_BYTES + 50 * MIB)
-    monkeypatch.setattr(memory, "_release_free_memory", lambda: calls.append(None))
+    monkeypatch.setattr(memory, "release_free_memory", lambda: calls.append(None))
     process = ProcessMemory()
     process.limit = BASE_BYTES + 100 * MIB
     process.make_room(size_mib * MIB)

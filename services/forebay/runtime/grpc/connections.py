@@ -6,7 +6,7 @@ import socket
 import stat
 import struct
 import sys
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Container
 from contextlib import suppress
 from urllib.parse import unquote
 
@@ -25,6 +25,8 @@ Fewer are reserved if the open-file limit is very low.
 """
 CONNECTION_BYTES, TLS_CONNECTION_BYTES = 16 << 10, 66 << 10
 """Approximate bytes of memory that gRPC uses for one idle connection, without and with TLS."""
+PAUSED_LOW_WATER_BYTES = 2 << 20
+"""The bytes that must arrive before a paused connection counts as readable. It exceeds a request's HTTP/2 window."""
 _BYTES_RECEIVED = struct.Struct("=128xQ")
 """The start of Linux's `struct tcp_info`, up to the field `tcpi_bytes_received`."""
 
@@ -84,6 +86,19 @@ def received_bytes() -> dict[str, int]:
     if sys.platform == "linux":
         _visit_sockets(record)
     return found
+
+
+def pause_receiving(addresses: Container[str], *, is_paused: bool) -> None:
+    """Make the TCP connections from `addresses` stop waking gRPC for the data that arrives, or undo that.
+
+    A client then stops when it has used its HTTP/2 window, and the data waits in the kernel.
+    """
+
+    def set_low_water_mark(connection: socket.socket) -> None:
+        if (_address_of(connection) or "") in addresses:
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, PAUSED_LOW_WATER_BYTES if is_paused else 1)
+
+    _visit_sockets(set_low_water_mark)
 
 
 def _address_of(connection: socket.socket) -> str | None:

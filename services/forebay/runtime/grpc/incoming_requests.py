@@ -3,6 +3,9 @@
 Once a handler has begun a read, gRPC's own threads receive the whole request, and reveal its size only afterward. Many
 streams that were idle can thus receive large requests at once. The kernel knows how many bytes each connection has
 received, however. What a connection has received, and its handlers have not got yet, is its *backlog* in gRPC.
+
+If the backlogs do not fit, their calls end. Only the event loop can free their requests, and gRPC's threads receive
+faster than it does so. The other connections therefore pause until it has caught up.
 """
 
 from collections import Counter
@@ -11,8 +14,8 @@ from time import monotonic
 from typing import Protocol
 
 from forebay.common.errors import ServiceError, UnavailableError
-from forebay.runtime.grpc.connections import peer_address, received_bytes
-from forebay.runtime.memory import CRITICAL, base_bytes, headroom, resident_bytes
+from forebay.runtime.grpc.connections import pause_receiving, peer_address, received_bytes
+from forebay.runtime.memory import CRITICAL, base_bytes, headroom, release_free_memory, resident_bytes
 
 CHECK_SECONDS = 0.02
 """Seconds between two measurements of the process's memory, while requests arrive or memory rises."""
@@ -21,6 +24,8 @@ WATCHED, STEP = 0.1, 0.03
 
 A measurement takes a few system calls for each connection, so it is not repeated while memory is steady.
 """
+TRIMMED = 0.4
+"""The fraction of the usable memory above which a measurement first returns freed memory to the system."""
 MIN_TOTAL_BACKLOG = 0.05
 """The fraction of the usable memory below which the backlogs do not count as the cause of a shortage."""
 LOOKAHEAD = 4
@@ -30,7 +35,7 @@ LARGE_BYTES = 256 << 10
 OVERHEAD_BYTES = 1 << 10
 """The bytes that a request may take on its connection beyond its own size, for headers, framing and TLS."""
 FORGET_SECONDS = 60.0
-"""Seconds for which a measurement or a large request is remembered."""
+"""Seconds for which a measurement is remembered."""
 RETRY_SECONDS = 1.0
 REASON = "MEMORY_EXHAUSTED"
 RECEIVING = ("Consume", "Subscribe")
@@ -60,11 +65,15 @@ class IncomingRequests:
         resident: Callable[[], int] = resident_bytes,
         received: Callable[[], dict[str, int]] = received_bytes,
         now: Callable[[], float] = monotonic,
+        pause: Callable[..., None] = pause_receiving,
     ) -> None:
         self.limit = 0
         """The process's memory limit in bytes, or 0 for none."""
         self.readers: dict[Reader, None] = {}
         """The calls that are waiting for a request."""
+        self.paused: set[str] = set()
+        """The addresses of the connections that receive nothing until `resume` is called."""
+        self._pause = pause
         self._refused = refused
         self._resident = resident
         self._received = received
@@ -76,8 +85,6 @@ class IncomingRequests:
         """The bytes that each connection had received at the last measurement, and its backlog then."""
         self._taken: Counter[str] = Counter()
         """The bytes of the requests that handlers have got from each peer since the last measurement."""
-        self._large_at: dict[str, float] = {}
-        """The time at which each gRPC method last got a large request."""
 
     @property
     def is_watching(self) -> bool:
@@ -88,8 +95,6 @@ class IncomingRequests:
         """Count a request that a handler has got."""
         if self._connections:
             self._taken[reader.peer] += size + OVERHEAD_BYTES
-        if size >= LARGE_BYTES:
-            self._large_at[reader.method] = self._now()
         self.check_if_due()
 
     def check_if_due(self) -> None:
@@ -108,10 +113,21 @@ class IncomingRequests:
         self._mark = min(self._mark, max(used, self._mark - step * elapsed))
         if used >= max(space * WATCHED, self._mark + step):
             self._mark, self._measured_at = used, now
+            if used >= space * TRIMMED:
+                release_free_memory()
+                used = self._resident() - base_bytes(self.limit)
             self._protect(space * CRITICAL - used, space * MIN_TOTAL_BACKLOG)
         elif now - self._measured_at > FORGET_SECONDS:
             self._connections = {}
             self._taken.clear()
+
+    def resume(self) -> None:
+        """Let the paused connections receive again."""
+        if self.paused:
+            release_free_memory()
+            self._mark = 0.0
+            self._pause(self.paused, is_paused=False)
+            self.paused = set()
 
     def _protect(self, free: float, min_total: float) -> None:
         """End calls if the backlogs have at least `min_total` bytes, and are about to take `free` more."""
@@ -119,12 +135,11 @@ class IncomingRequests:
         backlogs = self._measure()
         if (total := sum(backlogs.values())) < min_total:
             return
-        # Calls that have not begun to send end too. Discarding the requests that are complete can delay the next check.
-        methods = {method for method, time in self._large_at.items() if self._now() - time < FORGET_SECONDS}
-        suspects = [each for each in self.readers if _is_suspect(each, methods, backlogs)]
-        expected = min(LOOKAHEAD * (total - earlier), len(suspects) * max(backlogs.values()))
+        expected = min(LOOKAHEAD * (total - earlier), len(self.readers) * max(backlogs.values()))
         if max(total, expected) >= free:  # `total` is needed again, because a request is copied before gRPC frees it.
-            self._end_calls(suspects, backlogs)
+            self.paused |= {peer_address(reader.peer) for reader in self.readers} - backlogs.keys()
+            self._pause(self.paused, is_paused=True)
+            self._end_calls(_senders(self.readers, backlogs), backlogs)
 
     def _measure(self) -> dict[str, int]:
         """Return the large backlogs by address. The first measurement only sets the starting point."""
@@ -154,8 +169,11 @@ class IncomingRequests:
             self._connections[address] = self._connections[address][0], 0
 
 
-def _is_suspect(reader: Reader, large_methods: Container[str], backlogs: Container[str]) -> bool:
-    """Return whether a call may be receiving a large request, or may be about to."""
-    signs = reader.method in large_methods, peer_address(reader.peer) in backlogs
-    # A receiver's requests are small, although it often shares its connection with a publisher.
-    return all(signs) if reader.method.endswith(RECEIVING) else any(signs)
+def _senders(readers: Iterable[Reader], addresses: Container[str]) -> list[Reader]:
+    """Return the calls to end on the connections from `addresses`.
+
+    A receiver, which often shares its connection with a publisher, ends only if no other call reads from it.
+    """
+    found = [reader for reader in readers if peer_address(reader.peer) in addresses]
+    publishing = {reader.peer for reader in found if not reader.method.endswith(RECEIVING)}
+    return [reader for reader in found if not (reader.method.endswith(RECEIVING) and reader.peer in publishing)]

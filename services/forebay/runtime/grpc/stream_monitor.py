@@ -24,6 +24,11 @@ RESOURCE_SECONDS = 0.1
 The server also waits this long before it closes the connections of refused streams, so that the clients receive the
 refusal first.
 """
+PAUSED_CHECKS = 5
+"""Number of check intervals for which connections pause after calls were ended.
+
+Each includes an iteration of the event loop, which needs several to free the requests of those calls.
+"""
 UNREAD_SECONDS = 0.5
 """Seconds for which writing a response may block before the client is considered not to be reading it."""
 COPIES = 2
@@ -111,10 +116,17 @@ class StreamMonitor:
         `initial_limit` is the limit in the service's manifest. It applies if the service reports none.
         """
         incoming = self._guard.incoming
-        while True:
-            incoming.limit = self._memory_limit() or initial_limit
-            incoming.check()
-            await asyncio.sleep(incoming_requests.CHECK_SECONDS if incoming.is_watching else RESOURCE_SECONDS)
+        try:
+            while True:
+                incoming.limit = self._memory_limit() or initial_limit
+                incoming.check()
+                if incoming.paused:
+                    for _ in range(PAUSED_CHECKS):
+                        await asyncio.sleep(incoming_requests.CHECK_SECONDS)
+                    incoming.resume()
+                await asyncio.sleep(incoming_requests.CHECK_SECONDS if incoming.is_watching else RESOURCE_SECONDS)
+        finally:
+            incoming.resume()
 
     def _not_reading(self, pressure: Pressure) -> list[str]:
         """Return the client connections to close under memory pressure, because they do not read their responses.
