@@ -106,6 +106,7 @@ class PublishStream:
                 self._next_request = None
                 self._wants_heartbeats |= not request.samples
                 await self._handle(request)
+                del request  # It may be large, and the next one may be long in coming.
         finally:
             if self._next_request:
                 detach(self._next_request).cancel()
@@ -164,6 +165,8 @@ class PublishStream:
             durable, skip = batch.audience.durable, batch.audience.skip_suspended
             if refusal := self._publisher.check_audience(len(samples), durable=durable, skip_suspended=skip):
                 return refusal
+        if batch.largest_sample and (refusal := self._publisher.check_size(len(samples), batch.largest_sample)):
+            return refusal
         self._is_publishing = True
         # A batch with an audience is confirmed separately, so the next batches need not wait for its storage.
         outcome = await self._publisher.publish(

@@ -7,6 +7,7 @@ from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
 from forebay.conduit.streams.sample_counters import SampleCounters
@@ -100,6 +101,17 @@ class Publisher:
             audience = self._runtime.audience(self.handle.number)
             problem = audience.obstacle(durable=durable, skip_suspended=skip_suspended)
         return BatchOutcome(refused=samples, reason=NO_AUDIENCE, problem=problem) if problem else None
+
+    def check_size(self, samples: int, largest: int) -> BatchOutcome | None:
+        """Return a refusal of the batch if a sample of `largest` bytes would be too large, or else None."""
+        self._check_exists()
+        try:
+            self.handle.check([bytes(min(largest, LARGE_MESSAGE_LIMIT))])
+        except SampleTooLargeError as error:
+            outcome = refusal(error, samples)
+            self._counters.add(outcome)
+            return outcome
+        return None
 
     async def taken_now(self, position: int) -> int:
         """Return how many of the publisher's samples are already known to be delivered, without waiting.

@@ -12,7 +12,7 @@ from forebay.client.conduitservice import SamplesLostError
 from forebay.common.errors import ResourceExhaustedError
 from forebay.protocols.conduit.audience import NO_DURABLE, NO_PEER, NO_SUBSCRIBER, describe_absence
 from forebay.protocols.conduit.deliver_call import NOT_STORED
-from forebay.shovel.conduit import open_uri
+from forebay.shovel.conduit import DURABLE_REMEDY, open_uri
 from forebay.shovel.endpoints import Outcome
 from integration.conduit.service.waiting import numbered, wait_for_recovery
 from support.common.eventually import eventually
@@ -233,7 +233,7 @@ async def test_durable_shovel_is_not_satisfied_by_an_ordinary_subscriber(gateway
     spec = ConduitDestination(name="press", uri=URI, durable=True)
     batch = [SimpleNamespace(message=SimpleNamespace(body=b"sample"))]
     async with open_uri(spec, (device.server.address, None), "mover") as writer:
-        assert await writer.send(batch, print) == Outcome(batch, NO_DURABLE)
+        assert await writer.send(batch, print) == Outcome(batch, NO_DURABLE + DURABLE_REMEDY)
         await create(gateway)
         await until_obstacle(device, "", durable=True)
         assert not (await writer.send(batch, print)).retry
@@ -298,3 +298,21 @@ async def test_batch_above_the_size_limit_of_grpc_disturbs_no_other_call(make_no
     calls = publisher.deliver([b"first"]), publisher.publish([bytes(66 << 20)]), publisher.deliver([b"last"])
     first, oversized, last = await asyncio.gather(*calls, return_exceptions=True)
     assert (first, type(oversized), last, subscription.interruptions) == (1, ResourceExhaustedError, 1, 0)
+
+
+async def test_batch_that_is_sent_in_parts_is_stored_in_order_or_refused_whole(gateway, attach, stack):
+    client = await stack.enter_async_context(gateway.client())
+    await client.create_subscription("archive", URI)
+    publisher = await (await attach(gateway)).publisher(URI)
+    samples = [bytes([number]) * 600_000 for number in range(4)]
+    with pytest.raises(ValueError, match="5000000"):
+        await publisher.deliver([*samples, bytes(5_000_000)], durable=True)
+    assert await publisher.deliver(samples, durable=True) == 1
+    assert (await client.subscription("archive")).samples == 4
+    received = []
+    async with client.consume("archive") as consumer:
+        while len(received) < 4:
+            deliveries = await consumer.read()
+            received += [sample for delivery in deliveries for sample in delivery.samples]
+            await consumer.ack(deliveries[-1])
+    assert received == samples

@@ -305,20 +305,22 @@ class UndeclareResponse(_message.Message):
     def __init__(self, taken: _Optional[int] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
-    __slots__ = ("client", "publisher", "samples", "stop_at_unmatched", "audience", "more")
+    __slots__ = ("client", "publisher", "samples", "stop_at_unmatched", "audience", "more", "largest_sample")
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     SAMPLES_FIELD_NUMBER: _ClassVar[int]
     STOP_AT_UNMATCHED_FIELD_NUMBER: _ClassVar[int]
     AUDIENCE_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
+    LARGEST_SAMPLE_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     publisher: int
     samples: _containers.RepeatedScalarFieldContainer[bytes]
     stop_at_unmatched: bool
     audience: Audience
     more: _containers.RepeatedCompositeFieldContainer[PublishRequest]
-    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., samples: _Optional[_Iterable[bytes]] = ..., stop_at_unmatched: _Optional[bool] = ..., audience: _Optional[_Union[Audience, _Mapping]] = ..., more: _Optional[_Iterable[_Union[PublishRequest, _Mapping]]] = ...) -> None: ...
+    largest_sample: int
+    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., samples: _Optional[_Iterable[bytes]] = ..., stop_at_unmatched: _Optional[bool] = ..., audience: _Optional[_Union[Audience, _Mapping]] = ..., more: _Optional[_Iterable[_Union[PublishRequest, _Mapping]]] = ..., largest_sample: _Optional[int] = ...) -> None: ...
 
 class Audience(_message.Message):
     __slots__ = ("durable", "skip_suspended")
