@@ -6,9 +6,9 @@ from contextlib import contextmanager
 
 from forebay.common.errors import InvalidArgumentError, UnavailableError
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.endpoint.frames import FrameConnection
 from forebay.router.attachment import LINK_CLOSED, Attachment
 from forebay.router.processes import RETRY_SECONDS, ProcessTable
+from forebay.router.socket_connection import Connection
 from forebay.runtime.grpc.response_size import BATCH_BYTES, split
 
 type Write = Callable[[pb.AttachResponse], Awaitable[None]]
@@ -51,11 +51,12 @@ class AttachStream:
             if reading.done() and isinstance(error := reading.exception(), InvalidArgumentError):
                 raise error
 
-    async def run_socket(self, opening: pb.AttachRequest, connection: FrameConnection[pb.AttachRequest]) -> None:
+    async def run_socket(self, opening: pb.AttachRequest, connection: Connection) -> None:
         """Serve a client process's `Attach` stream over a plain socket instead of gRPC.
 
         `opening` is its first request. Raises the same errors as `run`, and also `FrameError`.
         """
+        self._attachment.postponed_bytes = lambda: connection.postponed_bytes
         with self._serving(opening, connection) as reading:
             connection.send(pb.AttachResponse(welcome=self._attachment.welcome()))
             connection.accept, connection.pull, self._attachment.output_queue.wake = (

@@ -78,6 +78,8 @@ class Attachment:
         """
         self.transport = ""
         """The kind of connection that the client process uses, or "" if the process runs inside the router."""
+        self.postponed_bytes: Callable[[], int] = int
+        """Returns the size of a request that the router has chosen not to read yet, or 0."""
         self.on_close: Callable[[], None] = lambda: None
         self.monitored = True
         """Whether the client process must send heartbeats.

@@ -7,6 +7,7 @@ from forebay.common.errors import FieldViolation, InvalidArgumentError, Resource
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
 from forebay.protocols.router.errors import BadNameError
+from forebay.protocols.router.liveness import transfer_seconds
 from forebay.protocols.router.skal import ALARM_NO_HEARTBEAT, ALARM_PROCESS_CRASHED
 from forebay.router.attachment import NO_HEARTBEAT, Attachment
 from forebay.router.output_queue import OutputQueue
@@ -143,6 +144,8 @@ class ProcessTable:
         self._shortest = min((attachment.interval for attachment in monitored), default=terms.interval)
         for attachment in monitored:
             attachment.last_heard += late
+            if postponed := attachment.postponed_bytes():
+                attachment.last_heard = now + transfer_seconds(postponed)
             if now - attachment.last_heard > terms.missed * attachment.interval:
                 attachment.lost(NO_HEARTBEAT, ALARM_NO_HEARTBEAT)
             else:

@@ -129,6 +129,8 @@ class RouterService(SpillingService[Router, Selection]):
     async def _listen(self, router: Router) -> str:
         sockets, tcp = self._servicer.sockets, router.spec.listeners.tcp
         address = Address(tcp.address or "", tcp.port) if tcp else None
+        if sockets:
+            sockets.limit_memory(router.spec.memory)
         return await sockets.configure(unix=router.spec.unix_socket, tcp=address) if sockets else ""
 
     def _links_settings(self, router: Router, selection: Selection) -> LinksSettings:

@@ -20,7 +20,8 @@ from forebay.router.links.link_stream import LinkStream
 from forebay.router.node import RouterNode
 from forebay.router.processes import RETRY_SECONDS
 from forebay.router.shutdown import STEP_SECONDS, finish_work
-from forebay.router.socket_listeners import Connection, SocketListeners
+from forebay.router.socket_connection import Connection
+from forebay.router.socket_listeners import SocketListeners
 from forebay.router.statuses import link_statuses, process_status, thread_status
 from forebay.router.switch import Switch
 from forebay.router.traces import Trace

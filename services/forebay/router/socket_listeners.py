@@ -17,8 +17,9 @@ from forebay.common.network.address import Address, check_plaintext, parse_addre
 from forebay.common.security.certificates import CertificateDirectory
 from forebay.common.security.tls import SocketTls
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.endpoint.frames import FrameConnection, FrameError, unix_address
-from forebay.router.attach_requests import read_attach_request
+from forebay.protocols.router.endpoint.frames import FrameError, unix_address
+from forebay.router.settings import RouterSettings
+from forebay.router.socket_connection import Connection
 from forebay.runtime.grpc.connections import connection_limit
 from forebay.runtime.grpc.handlers import Context
 from forebay.runtime.grpc.socket_context import GrpcServerInfo, SocketContext
@@ -30,6 +31,7 @@ from forebay.runtime.network.acceptor import (
     peer_name,
 )
 from forebay.runtime.security.access import Caller
+from forebay.runtime.transfer_budget import TransferBudget
 
 HANDSHAKE_SECONDS = 10.0
 """Time that a connection has for TLS, and then for its hello."""
@@ -40,11 +42,14 @@ SLOW_HANDSHAKE_SECONDS = 2.0
 
 This is checked only while the limit on concurrent handshakes is reached.
 """
+BUDGET_SHARE = 1 / 32
+"""The fraction of `spec.memory` for the large frames that are being received. Each is copied several times."""
+LAPSE_FACTOR = 8
+"""Lets a frame that arrives slowly keep its part of the budget for two seconds while others wait."""
 _WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 only compared
 
 log = structlog.stdlib.get_logger(__name__)
 
-Connection = FrameConnection[pb.AttachRequest]
 Attach = Callable[[pb.AttachRequest, Connection, Caller, str], Awaitable[None]]
 """The type of the callback that serves a client's `Attach` stream on a Unix or TCP socket.
 
@@ -63,6 +68,9 @@ class SocketListeners:
         self._server = server
         self._attach = attach
         self._id = secrets.token_bytes(16)
+        self._budget = TransferBudget(0)
+        self._budget.lapse_factor = LAPSE_FACTOR
+        self.limit_memory(RouterSettings.memory)
         self._grpc = parse_address(server.settings.listen)
         # Use a separate `CertificateDirectory`: the host's instance reports each renewal only once, to gRPC.
         self._tls = SocketTls(CertificateDirectory(server.settings.tls), server=True) if server.settings.tls else None
@@ -71,6 +79,10 @@ class SocketListeners:
         """The start time of each handshake, oldest first."""
         self._tcp_address: Address | None = None
         self._connections: set[asyncio.Task[None]] = set()
+
+    def limit_memory(self, memory: int) -> None:
+        """Fit the frames that are received at once to the router's memory limit."""
+        self._budget.limit = int(memory * BUDGET_SHARE)
 
     def offer(self) -> pb.SocketOffer | None:
         """Return the sockets that processes may use, if any."""
@@ -167,7 +179,7 @@ class SocketListeners:
         connection.finish(context.status)
 
     async def _handshake(self, accepted: socket.socket, peer: str) -> Connection | None:
-        connection = FrameConnection(read_attach_request, self._server.settings.receive_limit)
+        connection = Connection(self._server.settings.receive_limit, self._budget)
         try:
             options: dict[str, Any] = {}
             if self._tls:

@@ -39,6 +39,11 @@ class FrameSplitter:
         self._partial = bytearray()
         self._needed = 0
 
+    @property
+    def missing(self) -> int:
+        """The number of bytes that the frame in progress still needs."""
+        return self._needed - len(self._partial) if self._partial else 0
+
     def feed(self, data: bytes) -> list[bytes]:
         """Add received bytes, and return the message frames that are now complete.
 
