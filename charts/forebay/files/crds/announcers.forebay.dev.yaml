@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:8f60748e8258106fd041324b6285436c6b22fb2f9b5af35ec580eeb4eb7343ea
+    forebay.dev/checksum: sha256:976e63e7467590d3f36fb3a6f0efa27d27885a58bfd45674f712761e8544854d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1938,7 +1938,8 @@ spec:
                   overflow:
                     description: Action when the queue of announces to forward is full. With `drop`, a client's first announce
                       is refused with a retry time, and its later announces are not forwarded. With `spill`, the announces
-                      wait in the Spill, in order. While the Spill is full or unavailable, `spill` acts like `drop`.
+                      wait in the Spill, in order, and neither the rate limit nor throttling applies. While the Spill is full
+                      or unavailable, `spill` acts like `drop`.
                     type: string
                     enum:
                     - drop

@@ -221,13 +221,17 @@ class Dispatcher:
             informed += [forwarder for forwarder in due if forwarder not in informed]
         return [forwarder for forwarder in informed if forwarder.name not in pending]
 
+    def reaches(self, threshold: int) -> bool:
+        """Return whether the queue is at least `threshold` percent full, and the overflow takes no jobs either."""
+        return self.jobs.queue.reaches(threshold) and not self.overflow.is_open
+
     def _rate_limited(self, now: float) -> bool:
-        return self.jobs.queue.reaches(self.settings.rate_limit_threshold) and not self._bucket.take(now)
+        return self.reaches(self.settings.rate_limit_threshold) and not self._bucket.take(now)
 
     def _enqueue(
         self, announce: Announce, eligible: Sequence[ForwarderState], initial: bool, now: float
     ) -> Refusal | None:
-        limit = quota(len(eligible), self.jobs.queue, self.settings)
+        limit = quota(len(eligible), self, self.settings)
         self.jobs.counters.throttled += limit.throttled
         fitting = min(limit.forwarders, self._free_slots)
         if self.overflow.is_open:

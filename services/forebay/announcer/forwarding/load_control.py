@@ -3,7 +3,7 @@
 import math
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from forebay.announcer.forwarding.job_queue import JobQueue
 from forebay.announcer.forwarding.settings import ForwardingSettings
@@ -12,6 +12,14 @@ SCALE_DOWN = 40
 """Fill level of the job queue, in percent, below which the number of workers is reduced."""
 SCALE_INTERVAL = 1.0
 """Minimum seconds between changes to the number of workers."""
+
+
+class Fill(Protocol):
+    """The fill level of the room for jobs."""
+
+    def reaches(self, threshold: int) -> bool:
+        """Return whether at least `threshold` percent of the room is used."""
+        ...
 
 
 class ForwarderQuota(NamedTuple):
@@ -25,7 +33,7 @@ class ForwarderQuota(NamedTuple):
     """
 
 
-def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> ForwarderQuota:
+def quota(eligible: int, queue: Fill, settings: ForwardingSettings) -> ForwarderQuota:
     """Return how many of the `eligible` upstream trackers receive an announce, and how many are throttled.
 
     `max_forwarders` always applies, and `throttle_top` applies while throttling is active.
@@ -37,7 +45,7 @@ def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> Forwa
     return ForwarderQuota(chosen, allowed - chosen)
 
 
-def throttles(queue: JobQueue, settings: ForwardingSettings) -> bool:
+def throttles(queue: Fill, settings: ForwardingSettings) -> bool:
     """Return whether throttling is enabled and the job queue is full enough for it.
 
     While throttling, each announce is forwarded to at most `settings.throttle_top` upstream trackers.

@@ -98,7 +98,7 @@ def queue_status(dispatcher: Dispatcher, workers: int, now: float) -> QueueStatu
         pending=jobs.pending.count,
         scheduled=len(jobs.schedule),
         next_scheduled=tuple(_scheduled(job, now) for job in jobs.schedule.upcoming(UPCOMING)),
-        throttling=throttles(jobs.queue, dispatcher.settings),
+        throttling=throttles(dispatcher, dispatcher.settings),
         counters=replace(jobs.counters),
     )
 

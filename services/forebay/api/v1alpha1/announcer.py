@@ -264,8 +264,8 @@ class Forwarding(Model):
     """Action when the queue of announces to forward is full.
 
     With `drop`, a client's first announce is refused with a retry time, and its later announces are not forwarded. With
-    `spill`, the announces wait in the Spill, in order. While the Spill is full or unavailable, `spill` acts like
-    `drop`.
+    `spill`, the announces wait in the Spill, in order, and neither the rate limit nor throttling applies. While the
+    Spill is full or unavailable, `spill` acts like `drop`.
     """
 
 

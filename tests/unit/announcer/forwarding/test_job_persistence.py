@@ -281,13 +281,6 @@ def test_full_queue_refuses_or_drops_announces_when_overflow_is_closed(spilling,
     assert spilling.queue.depth == 10
 
 
-def test_rate_limit_still_applies_with_overflow(overflow):
-    harness = DispatcherHarness(queue_size=10, rate_limit_burst=0)
-    harness.core.overflow = overflow
-    harness.fill(10)
-    assert harness.handle_announce("new", initial=True) == Refusal(RefusalReason.RATE_LIMITED, 300)
-
-
 def test_due_retries_are_deferred_instead_of_overflowing(overflow):
     harness = DispatcherHarness(queue_size=10)
     harness.core.overflow = overflow
@@ -352,3 +345,15 @@ def test_requeued_overflow_job_completes_normally(harness):
     assert harness.core.requeue_overflow(job(harness), harness.now)
     harness.work(RESPONSE)
     assert harness.pending == 0
+
+
+@pytest.mark.parametrize("has_room", [True, False])
+def test_rate_limit_and_throttling_apply_only_while_the_overflow_has_no_room(overflow, has_room):
+    harness = observed_harness(queue_size=100, forwarders=3, rate_limit_burst=1, throttle_top=1)
+    harness.fill(90)
+    harness.core.overflow, overflow.is_open = overflow, has_room
+    throttled = harness.counters.throttled
+    refusals = [harness.handle_announce(f"new{number}", initial=True) for number in range(5)]
+    assert any(refusals) != has_room
+    assert (harness.counters.throttled == throttled) == has_room
+    assert len(overflow.jobs) == (15 if has_room else 0)
