@@ -134,6 +134,7 @@ class ServiceGroup:
         }
         for store in self._plain_stores():
             self.hosts[store.identity].check_users = partial(self._check_users, store)
+            self.hosts[store.identity].configuration.begins_to_require_login = partial(self._needs_login, store)
             self._check_users(store, document)
 
     def _plain_stores(self) -> list[Store]:
@@ -164,9 +165,14 @@ class ServiceGroup:
         if self._spare:
             self._spare.cleanup()
 
+    def _needs_login(self, store: Store, document: ConfigDocument) -> bool:
+        """Return whether a Store that requires no login on loopback yet must do so with this configuration."""
+        is_wanted = self.hosting.require_login or has_remote_user(store, document)
+        return is_wanted and store.identity not in self.login_stores
+
     def _check_users(self, store: Store, document: ConfigDocument) -> None:
         """Require a login once a Store has a user for other machines. Removing that user must not open the Store."""
-        if store.identity in self.login_stores or not (self.hosting.require_login or has_remote_user(store, document)):
+        if not self._needs_login(store, document):
             return
         self.login_stores.add(store.identity)
         self.hosts[store.identity].require_login()

@@ -14,10 +14,17 @@ from forebay.common.turns import ITEMS_PER_TURN
 from forebay.runtime.config import changes
 from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
+from forebay.runtime.config.narrowing import revoking
 from forebay.runtime.config.revisions import ResourceResult, Revisions
 from forebay.runtime.service import ResourceService
 
 Apply = Callable[[ConfigDocument], Awaitable[Sequence[ResourceResult]]]
+
+REVOKED = "the change takes access away, which ends the connections that have used it"
+NEEDS_LOGIN = (
+    "gRPC clients without a login are disconnected, because the Store gets its first StoreUser without loopbackOnly: "
+    "give each client a login, or start the Store with --no-require-login"
+)
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -33,6 +40,8 @@ class Configuration:
         self._lock = asyncio.Lock()
         self._working: set[asyncio.Task[Any]] = set()
         self.revisions = Revisions()
+        self.begins_to_require_login: Callable[[ConfigDocument], bool] = lambda _: False
+        """Returns whether a document would make the gRPC clients on loopback log in, which they need not do now."""
 
     @property
     def document(self) -> ConfigDocument:
@@ -64,7 +73,12 @@ class Configuration:
             await _parse_ahead(whole)
             plan = await self._service.plan(whole)
             found = await asyncio.to_thread(changes.compare, self._document, whole, self._service.resource)
-            return Plan(plan.results, {**found, **plan.changes})
+            ended = dict.fromkeys(
+                await asyncio.to_thread(revoking, self._document, whole, self._service.resource), REVOKED
+            )
+            if self.begins_to_require_login(whole):
+                ended[self._service.resource] = NEEDS_LOGIN
+            return Plan(plan.results, {**found, **plan.changes}, ended)
 
     async def _shielded[T](self, work: Coroutine[Any, Any, T]) -> T:
         task = asyncio.get_running_loop().create_task(work)

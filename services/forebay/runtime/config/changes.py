@@ -41,6 +41,8 @@ class Plan(NamedTuple):
 
     results: Sequence[ResourceResult]
     changes: Mapping[Identity, Change] = {}
+    ended_clients: Mapping[Identity, str] = {}
+    """For each resource whose change ends connected clients, a text that says which."""
 
 
 def contains(document: ConfigDocument, resource: Identity) -> bool:

@@ -17,7 +17,7 @@ from forebay.api.narrowing.users import UserNarrowing
 from forebay.api.secrets import references
 from forebay.api.v1alpha1 import Resource, SecretReference, Store, StoreSpec, StoreUser
 from forebay.common.qualified_names import DEFAULT_HOST
-from forebay.runtime.config.changes import Identity
+from forebay.runtime.config.changes import Action, Identity, compare
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.security.secret import Secret
 
@@ -71,6 +71,13 @@ def narrowed(
         if kept:
             manifests.append(kept)
     return replace(running, manifests=tuple(manifests), secrets=secrets)
+
+
+def revoking(running: ConfigDocument, new: ConfigDocument, service: Identity) -> list[Identity]:
+    """Return the resources of a service from which a new configuration takes access away."""
+    stated = StatedConfig({identify(manifest).identity: dict(manifest) for manifest in new.manifests}, new.secrets)
+    changes = compare(running, narrowed(running, stated, service), service)
+    return [identity for identity, change in changes.items() if change.action is not Action.UNCHANGED]
 
 
 @dataclass

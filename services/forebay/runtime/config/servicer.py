@@ -47,7 +47,14 @@ class ConfigServicer(ConfigServiceServicer):
         document = await asyncio.to_thread(decode, revisions.current + 1, request.document)
         plan = await self._configuration.plan(document, merge=request.merge)
         changes = [
-            pb.Change(kind=kind, namespace=namespace, name=name, action=f"ACTION_{action.name}", messages=messages)
+            pb.Change(
+                kind=kind,
+                namespace=namespace,
+                name=name,
+                action=f"ACTION_{action.name}",
+                messages=messages,
+                ends_clients=plan.ended_clients.get((kind, namespace, name), ""),
+            )
             for (kind, namespace, name), (action, messages) in plan.changes.items()
         ]
         return pb.PlanResponse(revision=revisions.current, results=map(result_message, plan.results), changes=changes)

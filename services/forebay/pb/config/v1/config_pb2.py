@@ -15,7 +15,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x66orebay/config/v1/config.proto\x12\x11\x66orebay.config.v1\"x\n\x0c\x41pplyRequest\x12\x10\n\x08revision\x18\x01 \x01(\x04\x12\x10\n\x08\x64ocument\x18\x02 \x01(\x0c\x12\r\n\x05merge\x18\x03 \x01(\x08\x12&\n\x05parts\x18\x04 \x03(\x0b\x32\x17.forebay.config.v1.Part\x12\r\n\x05\x62rief\x18\x05 \x01(\x08\"%\n\x04Part\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x02 \x01(\x0c\".\n\x0bPlanRequest\x12\x10\n\x08\x64ocument\x18\x01 \x01(\x0c\x12\r\n\x05merge\x18\x02 \x01(\x08\"\x80\x01\n\x0cPlanResponse\x12\x10\n\x08revision\x18\x01 \x01(\x04\x12\x32\n\x07results\x18\x02 \x03(\x0b\x32!.forebay.config.v1.ResourceResult\x12*\n\x07\x63hanges\x18\x03 \x03(\x0b\x32\x19.forebay.config.v1.Change\"t\n\x06\x43hange\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x11\n\tnamespace\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12)\n\x06\x61\x63tion\x18\x04 \x01(\x0e\x32\x19.forebay.config.v1.Action\x12\x10\n\x08messages\x18\x05 \x01(\x04\"f\n\rApplyResponse\x12\x10\n\x08revision\x18\x01 \x01(\x04\x12\x0f\n\x07ignored\x18\x02 \x01(\x08\x12\x32\n\x07results\x18\x03 \x03(\x0b\x32!.forebay.config.v1.ResourceResult\"\xba\x01\n\x0eResourceResult\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x11\n\tnamespace\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0b\n\x03uid\x18\x04 \x01(\t\x12\x12\n\ngeneration\x18\x05 \x01(\x03\x12\x0f\n\x07\x61pplied\x18\x06 \x01(\x08\x12\x35\n\nviolations\x18\x07 \x03(\x0b\x32!.forebay.config.v1.FieldViolation\x12\x10\n\x08warnings\x18\x08 \x03(\t\"4\n\x0e\x46ieldViolation\x12\r\n\x05\x66ield\x18\x01 \x01(\t\x12\x13\n\x0b\x64\x65scription\x18\x02 \x01(\t\"8\n\x10GetStatusRequest\x12\r\n\x05\x62rief\x18\x01 \x01(\x08\x12\x15\n\rresults_since\x18\x02 \x01(\t\"\xa3\x04\n\x11GetStatusResponse\x12\x10\n\x08revision\x18\x01 \x01(\x04\x12\x0f\n\x07service\x18\x02 \x01(\t\x12\x0f\n\x07version\x18\x03 \x01(\t\x12\x34\n\tresources\x18\x04 \x03(\x0b\x32!.forebay.config.v1.ResourceResult\x12\x34\n\x0c\x64\x65gradations\x18\x05 \x03(\x0b\x32\x1e.forebay.config.v1.Degradation\x12\r\n\x05ready\x18\x06 \x01(\x08\x12\r\n\x05parts\x18\x08 \x03(\t\x12\x15\n\rresults_token\x18\t \x01(\t\x12\x1b\n\x13results_are_changes\x18\n \x01(\x08\x12=\n\x12outdated_resources\x18\x0b \x03(\x0b\x32!.forebay.config.v1.ResourceResult\x12\x30\n\x08warnings\x18\x0c \x03(\x0b\x32\x1e.forebay.config.v1.Degradation\x12\x37\n\x0espill_backlogs\x18\r \x03(\x0b\x32\x1f.forebay.config.v1.SpillBacklog\x12\x16\n\x0epackable_bytes\x18\x0e \x01(\x04\x12\x32\n\x0bspill_usage\x18\x0f \x01(\x0b\x32\x1d.forebay.config.v1.SpillUsage\x12\x11\n\tkey_lists\x18\x10 \x03(\tJ\x04\x08\x07\x10\x08R\raccepts_parts\"\xb3\x01\n\nSpillUsage\x12\x13\n\x0blimit_bytes\x18\x01 \x01(\x04\x12\x12\n\nused_bytes\x18\x02 \x01(\x04\x12\x16\n\x0epackable_bytes\x18\x03 \x01(\x04\x12\x13\n\x0bsaved_bytes\x18\x04 \x01(\x04\x12\x15\n\rlimited_bytes\x18\x05 \x01(\x04\x12\x1c\n\x14pressing_limit_bytes\x18\x06 \x01(\x04\x12\x1a\n\x12subscription_bytes\x18\x07 \x01(\x04\"2\n\x0cSpillBacklog\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x14\n\x0cmemory_bytes\x18\x02 \x01(\x04\"J\n\x0b\x44\x65gradation\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\x0c\n\x04kind\x18\x03 \x01(\t\x12\x0c\n\x04name\x18\x04 \x01(\t*\x91\x01\n\x06\x41\x63tion\x12\x16\n\x12\x41\x43TION_UNSPECIFIED\x10\x00\x12\x14\n\x10\x41\x43TION_UNCHANGED\x10\x01\x12\x0e\n\nACTION_ADD\x10\x02\x12\x11\n\rACTION_CHANGE\x10\x03\x12\x10\n\x0c\x41\x43TION_ADOPT\x10\x04\x12\x11\n\rACTION_DETACH\x10\x05\x12\x11\n\rACTION_REMOVE\x10\x06\x32\xfc\x01\n\rConfigService\x12J\n\x05\x41pply\x12\x1f.forebay.config.v1.ApplyRequest\x1a .forebay.config.v1.ApplyResponse\x12G\n\x04Plan\x12\x1e.forebay.config.v1.PlanRequest\x1a\x1f.forebay.config.v1.PlanResponse\x12V\n\tGetStatus\x12#.forebay.config.v1.GetStatusRequest\x1a$.forebay.config.v1.GetStatusResponseBI\n\x11\x66orebay.config.v1B\x06\x43onfigZ,forebay.dev/proto/forebay/config/v1;configv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1e\x66orebay/config/v1/config.proto\x12\x11\x66orebay.config.v1\"x\n\x0c\x41pplyRequest\x12\x10\n\x08revision\x18\x01 \x01(\x04\x12\x10\n\x08\x64ocument\x18\x02 \x01(\x0c\x12\r\n\x05merge\x18\x03 \x01(\x08\x12&\n\x05parts\x18\x04 \x03(\x0b\x32\x17.forebay.config.v1.Part\x12\r\n\x05\x62rief\x18\x05 \x01(\x08\"%\n\x04Part\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07\x63ontent\x18\x02 \x01(\x0c\".\n\x0bPlanRequest\x12\x10\n\x08\x64ocument\x18\x01 \x01(\x0c\x12\r\n\x05merge\x18\x02 \x01(\x08\"\x80\x01\n\x0cPlanResponse\x12\x10\n\x08revision\x18\x01 \x01(\x04\x12\x32\n\x07results\x18\x02 \x03(\x0b\x32!.forebay.config.v1.ResourceResult\x12*\n\x07\x63hanges\x18\x03 \x03(\x0b\x32\x19.forebay.config.v1.Change\"\x8a\x01\n\x06\x43hange\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x11\n\tnamespace\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12)\n\x06\x61\x63tion\x18\x04 \x01(\x0e\x32\x19.forebay.config.v1.Action\x12\x10\n\x08messages\x18\x05 \x01(\x04\x12\x14\n\x0c\x65nds_clients\x18\x06 \x01(\t\"f\n\rApplyResponse\x12\x10\n\x08revision\x18\x01 \x01(\x04\x12\x0f\n\x07ignored\x18\x02 \x01(\x08\x12\x32\n\x07results\x18\x03 \x03(\x0b\x32!.forebay.config.v1.ResourceResult\"\xba\x01\n\x0eResourceResult\x12\x0c\n\x04kind\x18\x01 \x01(\t\x12\x11\n\tnamespace\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0b\n\x03uid\x18\x04 \x01(\t\x12\x12\n\ngeneration\x18\x05 \x01(\x03\x12\x0f\n\x07\x61pplied\x18\x06 \x01(\x08\x12\x35\n\nviolations\x18\x07 \x03(\x0b\x32!.forebay.config.v1.FieldViolation\x12\x10\n\x08warnings\x18\x08 \x03(\t\"4\n\x0e\x46ieldViolation\x12\r\n\x05\x66ield\x18\x01 \x01(\t\x12\x13\n\x0b\x64\x65scription\x18\x02 \x01(\t\"8\n\x10GetStatusRequest\x12\r\n\x05\x62rief\x18\x01 \x01(\x08\x12\x15\n\rresults_since\x18\x02 \x01(\t\"\xa3\x04\n\x11GetStatusResponse\x12\x10\n\x08revision\x18\x01 \x01(\x04\x12\x0f\n\x07service\x18\x02 \x01(\t\x12\x0f\n\x07version\x18\x03 \x01(\t\x12\x34\n\tresources\x18\x04 \x03(\x0b\x32!.forebay.config.v1.ResourceResult\x12\x34\n\x0c\x64\x65gradations\x18\x05 \x03(\x0b\x32\x1e.forebay.config.v1.Degradation\x12\r\n\x05ready\x18\x06 \x01(\x08\x12\r\n\x05parts\x18\x08 \x03(\t\x12\x15\n\rresults_token\x18\t \x01(\t\x12\x1b\n\x13results_are_changes\x18\n \x01(\x08\x12=\n\x12outdated_resources\x18\x0b \x03(\x0b\x32!.forebay.config.v1.ResourceResult\x12\x30\n\x08warnings\x18\x0c \x03(\x0b\x32\x1e.forebay.config.v1.Degradation\x12\x37\n\x0espill_backlogs\x18\r \x03(\x0b\x32\x1f.forebay.config.v1.SpillBacklog\x12\x16\n\x0epackable_bytes\x18\x0e \x01(\x04\x12\x32\n\x0bspill_usage\x18\x0f \x01(\x0b\x32\x1d.forebay.config.v1.SpillUsage\x12\x11\n\tkey_lists\x18\x10 \x03(\tJ\x04\x08\x07\x10\x08R\raccepts_parts\"\xb3\x01\n\nSpillUsage\x12\x13\n\x0blimit_bytes\x18\x01 \x01(\x04\x12\x12\n\nused_bytes\x18\x02 \x01(\x04\x12\x16\n\x0epackable_bytes\x18\x03 \x01(\x04\x12\x13\n\x0bsaved_bytes\x18\x04 \x01(\x04\x12\x15\n\rlimited_bytes\x18\x05 \x01(\x04\x12\x1c\n\x14pressing_limit_bytes\x18\x06 \x01(\x04\x12\x1a\n\x12subscription_bytes\x18\x07 \x01(\x04\"2\n\x0cSpillBacklog\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x14\n\x0cmemory_bytes\x18\x02 \x01(\x04\"J\n\x0b\x44\x65gradation\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x0f\n\x07message\x18\x02 \x01(\t\x12\x0c\n\x04kind\x18\x03 \x01(\t\x12\x0c\n\x04name\x18\x04 \x01(\t*\x91\x01\n\x06\x41\x63tion\x12\x16\n\x12\x41\x43TION_UNSPECIFIED\x10\x00\x12\x14\n\x10\x41\x43TION_UNCHANGED\x10\x01\x12\x0e\n\nACTION_ADD\x10\x02\x12\x11\n\rACTION_CHANGE\x10\x03\x12\x10\n\x0c\x41\x43TION_ADOPT\x10\x04\x12\x11\n\rACTION_DETACH\x10\x05\x12\x11\n\rACTION_REMOVE\x10\x06\x32\xfc\x01\n\rConfigService\x12J\n\x05\x41pply\x12\x1f.forebay.config.v1.ApplyRequest\x1a .forebay.config.v1.ApplyResponse\x12G\n\x04Plan\x12\x1e.forebay.config.v1.PlanRequest\x1a\x1f.forebay.config.v1.PlanResponse\x12V\n\tGetStatus\x12#.forebay.config.v1.GetStatusRequest\x1a$.forebay.config.v1.GetStatusResponseBI\n\x11\x66orebay.config.v1B\x06\x43onfigZ,forebay.dev/proto/forebay/config/v1;configv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -23,8 +23,8 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'forebay.pb.config.v1.config
 if not _descriptor._USE_C_DESCRIPTORS:
   _globals['DESCRIPTOR']._loaded_options = None
   _globals['DESCRIPTOR']._serialized_options = b'\n\021forebay.config.v1B\006ConfigZ,forebay.dev/proto/forebay/config/v1;configv1'
-  _globals['_ACTION']._serialized_start=1777
-  _globals['_ACTION']._serialized_end=1922
+  _globals['_ACTION']._serialized_start=1800
+  _globals['_ACTION']._serialized_end=1945
   _globals['_APPLYREQUEST']._serialized_start=53
   _globals['_APPLYREQUEST']._serialized_end=173
   _globals['_PART']._serialized_start=175
@@ -33,24 +33,24 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_PLANREQUEST']._serialized_end=260
   _globals['_PLANRESPONSE']._serialized_start=263
   _globals['_PLANRESPONSE']._serialized_end=391
-  _globals['_CHANGE']._serialized_start=393
-  _globals['_CHANGE']._serialized_end=509
-  _globals['_APPLYRESPONSE']._serialized_start=511
-  _globals['_APPLYRESPONSE']._serialized_end=613
-  _globals['_RESOURCERESULT']._serialized_start=616
-  _globals['_RESOURCERESULT']._serialized_end=802
-  _globals['_FIELDVIOLATION']._serialized_start=804
-  _globals['_FIELDVIOLATION']._serialized_end=856
-  _globals['_GETSTATUSREQUEST']._serialized_start=858
-  _globals['_GETSTATUSREQUEST']._serialized_end=914
-  _globals['_GETSTATUSRESPONSE']._serialized_start=917
-  _globals['_GETSTATUSRESPONSE']._serialized_end=1464
-  _globals['_SPILLUSAGE']._serialized_start=1467
-  _globals['_SPILLUSAGE']._serialized_end=1646
-  _globals['_SPILLBACKLOG']._serialized_start=1648
-  _globals['_SPILLBACKLOG']._serialized_end=1698
-  _globals['_DEGRADATION']._serialized_start=1700
-  _globals['_DEGRADATION']._serialized_end=1774
-  _globals['_CONFIGSERVICE']._serialized_start=1925
-  _globals['_CONFIGSERVICE']._serialized_end=2177
+  _globals['_CHANGE']._serialized_start=394
+  _globals['_CHANGE']._serialized_end=532
+  _globals['_APPLYRESPONSE']._serialized_start=534
+  _globals['_APPLYRESPONSE']._serialized_end=636
+  _globals['_RESOURCERESULT']._serialized_start=639
+  _globals['_RESOURCERESULT']._serialized_end=825
+  _globals['_FIELDVIOLATION']._serialized_start=827
+  _globals['_FIELDVIOLATION']._serialized_end=879
+  _globals['_GETSTATUSREQUEST']._serialized_start=881
+  _globals['_GETSTATUSREQUEST']._serialized_end=937
+  _globals['_GETSTATUSRESPONSE']._serialized_start=940
+  _globals['_GETSTATUSRESPONSE']._serialized_end=1487
+  _globals['_SPILLUSAGE']._serialized_start=1490
+  _globals['_SPILLUSAGE']._serialized_end=1669
+  _globals['_SPILLBACKLOG']._serialized_start=1671
+  _globals['_SPILLBACKLOG']._serialized_end=1721
+  _globals['_DEGRADATION']._serialized_start=1723
+  _globals['_DEGRADATION']._serialized_end=1797
+  _globals['_CONFIGSERVICE']._serialized_start=1948
+  _globals['_CONFIGSERVICE']._serialized_end=2200
 # @@protoc_insertion_point(module_scope)

@@ -65,18 +65,20 @@ class PlanResponse(_message.Message):
     def __init__(self, revision: _Optional[int] = ..., results: _Optional[_Iterable[_Union[ResourceResult, _Mapping]]] = ..., changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ("kind", "namespace", "name", "action", "messages")
+    __slots__ = ("kind", "namespace", "name", "action", "messages", "ends_clients")
     KIND_FIELD_NUMBER: _ClassVar[int]
     NAMESPACE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    ENDS_CLIENTS_FIELD_NUMBER: _ClassVar[int]
     kind: str
     namespace: str
     name: str
     action: Action
     messages: int
-    def __init__(self, kind: _Optional[str] = ..., namespace: _Optional[str] = ..., name: _Optional[str] = ..., action: _Optional[_Union[Action, str]] = ..., messages: _Optional[int] = ...) -> None: ...
+    ends_clients: str
+    def __init__(self, kind: _Optional[str] = ..., namespace: _Optional[str] = ..., name: _Optional[str] = ..., action: _Optional[_Union[Action, str]] = ..., messages: _Optional[int] = ..., ends_clients: _Optional[str] = ...) -> None: ...
 
 class ApplyResponse(_message.Message):
     __slots__ = ("revision", "ignored", "results")
