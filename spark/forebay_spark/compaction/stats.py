@@ -110,12 +110,12 @@ def skipped_entries(plan: Plan, in_use: int) -> Counter[str]:
     return +Counter({BEING_SENT: plan.resending + in_use, "dead-letter": plan.dead_letters})
 
 
-def stored_bytes_values(before: Counter[str], after: Counter[str]) -> dict[str, StatValue]:
+def stored_bytes_values(before: Counter[str], after: Counter[str], *, names_all: bool = False) -> dict[str, StatValue]:
     """Return the job result's figures for the backlogs' size in Redis before and after the compaction.
 
-    They give the total of all backlogs, and the sizes of the largest backlogs by name.
+    They give the total of all backlogs, and the sizes of the largest backlogs by name, or with `names_all` of each.
     """
-    largest = [name for name, _ in before.most_common(MAX_NAMED_BACKLOGS)]
+    largest = [name for name, _ in before.most_common(None if names_all else MAX_NAMED_BACKLOGS)]
     return {
         "storedBytesBefore": before.total(),
         "storedBytesAfter": after.total(),

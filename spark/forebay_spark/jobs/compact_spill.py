@@ -83,7 +83,9 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     for name in stats.denied:
         log.warning("%s was not packed: grant the job's Redis user +zrange +zadd +zrem", name)
     result = stats.to_result()
-    return replace(result, values={**result.values, **stored_bytes_values(stats.memory_before, stats.memory_after)})
+    # A file of figures is a pod's termination message, whose size is limited.
+    sizes = stored_bytes_values(stats.memory_before, stats.memory_after, names_all=not options.figures)
+    return replace(result, values={**result.values, **sizes})
 
 
 def _stored_bytes(backlogs: Iterable[Backlog]) -> Counter[str]:

@@ -59,6 +59,7 @@ class BacklogCompaction:
         if stats := self.outcome.figures:
             rows = [(when, *(stats[f"{name}{suffix}"] for name in COLUMNS)) for when, suffix in ROW_SUFFIXES.items()]
             print_table(headline(stats), ("", *(f">{title}" for title in COLUMNS)), rows)
+            echo("")
             print_stored_bytes(stats)
         if self.outcome.problem:
             echo(f"Not compacted: {self.outcome.problem}")

@@ -135,7 +135,7 @@ def compact(
     ] = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Pack the backlogs in Redis into compressed blocks, and show their sizes before and after.
+    """Pack the backlogs in Redis into compressed blocks, and show the memory of each before and after.
 
     Only the backlogs of running services are packed, and entries that are being sent are skipped. Redis may be full.
     In an Outfeed's backlogs, duplicates and entries over the limits are dropped. Exits with status 1 if any backlog
@@ -147,7 +147,7 @@ def compact(
     else:
         location = location_from_options(uid, url, url_file, service.value)
     with location as arguments:
-        _run([*job, *arguments], output, print_compaction)
+        run_job([*job, *arguments], output, print_compaction, quiet=output is Output.TABLE)
 
 
 @group.command(epilog="Example: `forebay spark outcomes --outcomes .forebay/outfeed/default.hub/outcomes --to parquet`")

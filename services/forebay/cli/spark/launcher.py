@@ -6,7 +6,8 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
+from tempfile import TemporaryFile
 from types import FrameType
 from typing import Any, NamedTuple
 
@@ -31,15 +32,22 @@ def install_s3_libraries() -> int:
     return subprocess.run([sys.executable, "-m", f"{PROGRAM}.runtime.s3_libraries"], check=False).returncode
 
 
-def run_job(arguments: Sequence[str], output: Output, show: Callable[[Mapping[str, Any]], None] | None = None) -> None:
+def run_job(
+    arguments: Sequence[str],
+    output: Output,
+    show: Callable[[Mapping[str, Any]], None] | None = None,
+    *,
+    quiet: bool = False,
+) -> None:
     """Run a Spark job in a child process, and print its result.
 
     For table output, the function `show` prints the result if it is given. If the job fails, this process exits with
-    the job's exit status. Raises `InputError` if Spark is not installed.
+    the job's exit status. With `quiet`, the job's standard error is shown only then. Raises `InputError` if Spark is
+    not installed.
     """
     check_installed()
     result: dict[str, Any] = {}
-    with _spawn([sys.executable, "-m", PROGRAM, *arguments]) as process:
+    with _spawn([sys.executable, "-m", PROGRAM, *arguments], quiet=quiet) as process:
         for line in process.stdout or ():
             if found := parse_result_line(line):
                 result = found
@@ -94,9 +102,12 @@ def table_rows(figures: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
 
 
 @contextmanager
-def _spawn(command: Sequence[str]) -> Iterator[subprocess.Popen[str]]:
-    """Start a child process and forward SIGTERM to it."""
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+def _spawn(command: Sequence[str], *, quiet: bool) -> Iterator[subprocess.Popen[str]]:
+    """Start a child process and forward SIGTERM to it. With `quiet`, its standard error is shown only if it fails."""
+    with (
+        TemporaryFile("w+", errors="replace") if quiet else nullcontext() as errors,
+        subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, text=True) as process,
+    ):
 
         def forward(number: int, frame: FrameType | None) -> None:
             process.send_signal(number)
@@ -104,5 +115,8 @@ def _spawn(command: Sequence[str]) -> Iterator[subprocess.Popen[str]]:
         before = signal.signal(signal.SIGTERM, forward)
         try:
             yield process
+            if errors and process.wait():
+                errors.seek(0)
+                sys.stderr.write(errors.read())
         finally:
             signal.signal(signal.SIGTERM, before)

@@ -5,11 +5,13 @@ import pytest
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.spark import launcher
+from forebay.cli.spark.stored_bytes import print_compaction
 from forebay.hosting import spark_program
 
 JOB = """\
 import sys
 print("what the job prints")
+print("3 of 3 owners", file=sys.stderr)
 failures = ', "failures": ["east: promoted"]' if sys.argv[1] == "1" else ""
 print('{"job": "compact-spill", "figures": {"entriesIn": 3, "dropped": {"duplicate": 1}}' + failures + "}")
 sys.exit(int(sys.argv[1]))
@@ -81,3 +83,25 @@ def test_missing_spark_error_explains_how_to_install_pyspark(monkeypatch):
     with pytest.raises(InputError) as raised:
         launcher.run_job([], Output.TABLE)
     assert "pyspark>=" in raised.value.remedy
+
+
+def test_quiet_job_shows_its_standard_error_only_if_it_fails(job, capfd):
+    launcher.run_job(["0"], Output.TABLE, quiet=True)
+    assert not capfd.readouterr().err
+    with pytest.raises(SystemExit):
+        launcher.run_job(["1"], Output.TABLE, quiet=True)
+    assert capfd.readouterr().err == "3 of 3 owners\n"
+
+
+def test_compaction_prints_the_memory_of_each_backlog_and_what_was_dropped(capsys):
+    before, after = {"east": 2000, "west": 100}, {"east": 50, "west": 100}
+    sizes = {"storedBytesBeforeByBacklog": before, "storedBytesAfterByBacklog": after}
+    totals = {"storedBytesBefore": 2100, "storedBytesAfter": 150}
+    print_compaction({"bytesIn": 7, "dropped": {"limit-age": 3, "duplicate": 0}, "skipped": {}, **sizes, **totals})
+    assert [" ".join(line.split()) for line in capsys.readouterr().out.splitlines()] == [
+        "backlog in Redis bytes before bytes after",
+        "east 2,000 50",
+        "west 100 100",
+        "total 2,100 150",
+        "Entries dropped: 3 (limit-age)",
+    ]
