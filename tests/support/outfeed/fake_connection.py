@@ -18,7 +18,7 @@ class FakeConnection:
         self.unanswered = 0
         self.skips_check = False
         self.streams = True
-        self.compresses = False
+        self.compresses = self.is_secured = False
         self.close_requested = self.failed_internally = False
         self.endpoint: tuple[str, int] | None = None
         self.ended = ""

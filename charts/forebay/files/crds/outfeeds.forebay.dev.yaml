@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:4e8ecaf9b422d221057873f47023b219e37b65e93072220675f78d8fbf5636c4
+    forebay.dev/checksum: sha256:58424693db65680748ee1ad4f8b94926d5151840b6ba3622daf7d6af479fb000
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1442,6 +1442,7 @@ spec:
                         - username
                       tls:
                         description: TLS settings. If set, every feeder must use TLS. If omitted, connections are not encrypted.
+                          A listener with a generated password then still offers STARTTLS, with the service's own certificate.
                         type: object
                         properties:
                           mode:
@@ -1834,8 +1835,7 @@ spec:
                     minimum: 1
                     maximum: 65535
                   tls:
-                    description: TLS settings. If omitted, connections use STARTTLS if `auth` is set, and are otherwise not
-                      encrypted.
+                    description: TLS settings. If omitted, connections use STARTTLS if they send a password, and no TLS otherwise.
                     type: object
                     properties:
                       mode:

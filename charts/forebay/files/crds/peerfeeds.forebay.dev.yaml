@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:79c051909ae6176c3f1f3452f3208492fa3665131fdfd0e58167e60487a7329b
+    forebay.dev/checksum: sha256:6340606114190a6303b0426048ea7e651a8f3a6a45f51a118c7c2cd41ef7d69d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -221,7 +221,7 @@ spec:
                 minimum: 1
                 maximum: 65535
               tls:
-                description: TLS settings. If omitted, connections use STARTTLS if `auth` is set, and are otherwise not encrypted.
+                description: TLS settings. If omitted, connections use STARTTLS if they send a password, and no TLS otherwise.
                 type: object
                 properties:
                   mode:

@@ -61,7 +61,10 @@ class NntpListener(Model):
     users: Annotated[Items[Auth], Field(min_length=1, max_length=100)] | None = None
     """Accounts for feeders, which log in with AUTHINFO. If only `allow` is set, no login is required."""
     tls: NntpListenerTls | None = None
-    """TLS settings. If set, every feeder must use TLS. If omitted, connections are not encrypted."""
+    """TLS settings. If set, every feeder must use TLS. If omitted, connections are not encrypted.
+
+    A listener with a generated password then still offers STARTTLS, with the service's own certificate.
+    """
     max_connections: Annotated[int, Integer(1, 10_000, "connections")] = 200
     """Maximum number of connections of all feeders together."""
     max_connections_per_feeder: Annotated[int, Integer(1, 10_000, "connections")] = 100

@@ -445,7 +445,7 @@ class PeerSettings(Model):
     port: Port = 119
     """Port of the peer's hosts. Ignored with `target`, whose own NNTP port is used."""
     tls: PeerTls | None = None
-    """TLS settings. If omitted, connections use STARTTLS if `auth` is set, and are otherwise not encrypted."""
+    """TLS settings. If omitted, connections use STARTTLS if they send a password, and no TLS otherwise."""
     auth: Auth | None = None
     """Credentials for the peer (AUTHINFO USER and PASS). If omitted, none are sent."""
     connections: Connections = Connections()

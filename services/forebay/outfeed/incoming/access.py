@@ -37,6 +37,8 @@ class ListenerAccess:
     """The TLS context with the listener's certificate. If it is set, clients must use TLS."""
     starttls: bool = False
     """Whether connections start in plain text and upgrade with STARTTLS."""
+    optional_tls: Callable[[], ssl.SSLContext] | None = None
+    """Without `tls`, returns the context for a STARTTLS that is offered but not required."""
 
     @property
     def implicit_tls(self) -> bool:
@@ -94,9 +96,16 @@ class FeederSession:
         return self._failures >= MAX_FAILED_LOGINS
 
     @property
+    def may_start_tls(self) -> bool:
+        """Whether STARTTLS is allowed now. It never is after a login."""
+        is_offered = self._access.optional_tls is not None and self.denial == LOGIN_REQUIRED
+        return self.denial == TLS_REQUIRED or (is_offered and not self._secure)
+
+    @property
     def capabilities(self) -> bytes:
-        """The CAPABILITIES line for STARTTLS or AUTHINFO if the client must do that next, or else empty."""
-        return {TLS_REQUIRED: b"STARTTLS\r\n", LOGIN_REQUIRED: b"AUTHINFO USER\r\n"}.get(self.denial, b"")
+        """The CAPABILITIES lines for STARTTLS and AUTHINFO, if the client may use them now."""
+        starttls = b"STARTTLS\r\n" if self.may_start_tls else b""
+        return starttls + (b"AUTHINFO USER\r\n" if self.denial == LOGIN_REQUIRED else b"")
 
     def apply(self, access: ListenerAccess) -> None:
         """Apply new access rules, and work out whether the client must now start TLS or log in.
@@ -120,7 +129,7 @@ class FeederSession:
 
     def secured(self) -> None:
         """Record that the STARTTLS handshake is complete."""
-        self._secure = True
+        self._secure, self._claimed_user = True, ""
         self.apply(self._access)
 
     def authinfo(self, argument: bytes) -> bytes:

@@ -366,7 +366,8 @@ class FeederConnection(asyncio.Protocol):
         self._securing.add_done_callback(self._secured)
 
     async def _start_tls(self) -> None:
-        tls = cast("ssl.SSLContext", self._context.settings.access.tls)
+        access = self._context.settings.access
+        tls = access.optional_tls() if access.optional_tls else cast("ssl.SSLContext", access.tls)
         transport = await self._loop.start_tls(
             self._transport, self, tls, server_side=True, ssl_shutdown_timeout=TLS_SHUTDOWN_SECONDS
         )

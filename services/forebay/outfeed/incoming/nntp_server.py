@@ -6,7 +6,7 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
 from importlib.metadata import version
 
-from forebay.outfeed.incoming.access import TLS_REQUIRED, FeederSession
+from forebay.outfeed.incoming.access import FeederSession
 from forebay.outfeed.incoming.article import message_id_problem, printable_id
 from forebay.outfeed.incoming.feeders import RejectedIds
 from forebay.outfeed.incoming.intake import CheckResult, Intake, IntakeResult, Verdict
@@ -310,7 +310,7 @@ class NntpServer:
         batch.closing = self._session.locked_out
 
     def _starttls(self, _: Command, batch: ReplyBatch) -> None:
-        if self._session.denial != TLS_REQUIRED:
+        if not self._session.may_start_tls:
             batch.answers.append(b"502 TLS is already active or not configured\r\n")
             return
         # Plain text that follows the command must not pass for text that TLS protected.

@@ -91,8 +91,6 @@ class PooledConnection:
         Until that happens, it is the time at which the connection attempt began.
         """
         self.is_up = False
-        self.is_secured = pool.settings.connection.tls is not None
-        """Whether TLS is used. There is no fallback to plain text."""
         self.has_replied = False
         """Whether the peer has sent a valid reply to an article."""
         self.outcomes: Counter[Outcome] = Counter()

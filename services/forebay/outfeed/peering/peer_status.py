@@ -112,7 +112,7 @@ def _connection(pooled: PooledConnection) -> pb.ConnectionStatus:
         in_flight=pooled.connection.unanswered,
         streaming=pooled.connection.streams,
         no_check=pooled.connection.skips_check,
-        tls=pooled.is_secured,
+        tls=pooled.connection.is_secured,
         compressed=pooled.connection.compresses,
         accepted=outcomes[Outcome.ACCEPTED],
         refused=outcomes[Outcome.REFUSED],

@@ -60,7 +60,8 @@ class ConnectionSettings:
     def handshake_options(self, login: Login | None) -> HandshakeOptions:
         """Return the options to negotiate before the first article."""
         starttls = self.tls is not None and self.tls.starttls
-        return HandshakeOptions(starttls, login, self.compress, self.streaming, self.headfeed)
+        is_optional = self.tls is not None and self.tls.is_optional
+        return HandshakeOptions(starttls, login, self.compress, self.streaming, self.headfeed, is_optional)
 
 
 class Phase(Enum):
@@ -121,6 +122,11 @@ class Connection(asyncio.Protocol):
     def streams(self) -> bool:
         """Whether articles are sent with CHECK and TAKETHIS rather than IHAVE."""
         return isinstance(self._window, FeedWindow)
+
+    @property
+    def is_secured(self) -> bool:
+        """Whether the connection uses TLS."""
+        return self._settings.tls is not None and not self._handshake.lacks_tls
 
     @property
     def compresses(self) -> bool:

@@ -76,6 +76,8 @@ class HandshakeOptions:
 
     The handshake fails if the peer refuses it.
     """
+    is_tls_optional: bool = False
+    """Whether to continue without TLS if the peer answers STARTTLS with 502."""
 
 
 class Handshake:
@@ -96,6 +98,8 @@ class Handshake:
         """The name of the handshake step or command whose reply is awaited. It is used in error messages."""
         self.securing = False
         """Whether the caller must now start TLS and then call `secured`."""
+        self.lacks_tls = False
+        """Whether the peer has declined an optional STARTTLS."""
         self.compresses = False
         """Whether all further data is compressed."""
         self._capabilities: dict[bytes, list[bytes]] = {}
@@ -135,6 +139,9 @@ class Handshake:
             return b""
         if line[:3] == b"400":
             return self._end(line, "STARTTLS was answered")
+        if line[:3] == b"502" and self._options.is_tls_optional:
+            self.lacks_tls = True
+            return self._authenticate()
         return self._refuse(CloseCause.TLS_FAILED, "the peer declined TLS: STARTTLS was answered", line)
 
     def secured(self) -> bytes:

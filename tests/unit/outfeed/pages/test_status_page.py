@@ -124,7 +124,7 @@ async def test_status_page_shows_whether_connections_use_tls_or_compression(
 ):
     await harness.add("west")
     fake_connections.last.open()
-    harness.peers["west"].pool.open[0].is_secured, fake_connections.last.compresses = secured, compresses
+    fake_connections.last.is_secured, fake_connections.last.compresses = secured, compresses
     (peer,) = ParsedPage(await render(page)).rows("Peers")
     assert (peer["TLS"], peer["compressed"]) == ("yes" if secured else "no", "yes" if compresses else "no")
 

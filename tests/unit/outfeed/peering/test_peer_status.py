@@ -94,7 +94,7 @@ async def test_peer_status_includes_identity_queue_and_connection_details(harnes
     await harness.offer("one", "two")
     fake_connections.last.feed.settle(Outcome.ACCEPTED, fake_connections.last.feed.take(1), "239")
     fake_connections.last.unanswered, fake_connections.last.skips_check = 3, True
-    peer.pool.open[0].is_secured, fake_connections.last.compresses = True, True
+    fake_connections.last.is_secured, fake_connections.last.compresses = True, True
     reported = status(harness, peer)
     assert (reported.name, reported.uid, reported.window) == ("a", peer_options("a").uid, 400)
     assert reported.queue_length == 1
