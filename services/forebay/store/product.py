@@ -1,8 +1,8 @@
 """How a Store names itself to the clients and tools of RabbitMQ."""
 
-from importlib.metadata import version
+from forebay.runtime.release import VERSION
 
-PRODUCT = {"product_name": "Forebay", "product_version": version("forebay")}
+PRODUCT = {"product_name": "Forebay", "product_version": VERSION}
 RABBITMQ_VERSION = "3.13.0"
 """The RabbitMQ version that a Store reports to clients.
 

@@ -4,15 +4,15 @@ import re
 import time
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass, field
-from importlib.metadata import version
 
 from forebay.outfeed.incoming.access import FeederSession
 from forebay.outfeed.incoming.article import message_id_problem, printable_id
 from forebay.outfeed.incoming.feeders import RejectedIds
 from forebay.outfeed.incoming.intake import CheckResult, Intake, IntakeResult, Verdict
 from forebay.outfeed.incoming.nntp_input import Command, CommandReader
+from forebay.runtime.release import VERSION
 
-_CAPABILITIES = b"101 Capability list:\r\nVERSION 2\r\nIMPLEMENTATION Forebay %b\r\n" % version("forebay").encode()
+_CAPABILITIES = b"101 Capability list:\r\nVERSION 2\r\nIMPLEMENTATION Forebay %b\r\n" % VERSION.encode()
 HELP = (
     b"100 Commands:\r\nAUTHINFO USER name|PASS password\r\nCAPABILITIES\r\nCHECK message-id\r\nDATE\r\nHELP\r\n"
     b"IHAVE message-id\r\nMODE STREAM\r\nQUIT\r\nSTARTTLS\r\nSTAT message-id\r\nTAKETHIS message-id\r\n.\r\n"

@@ -1,7 +1,6 @@
 """The gRPC handlers of `forebay.config.v1.ConfigService`, which reconfigures a running service."""
 
 import asyncio
-from importlib.metadata import version
 
 from grpc.aio import ServicerContext
 
@@ -12,6 +11,7 @@ from forebay.runtime.config.applier import Configuration
 from forebay.runtime.config.document import decode, invalid_document
 from forebay.runtime.config.parts import ReceivedParts
 from forebay.runtime.config.revisions import ResourceResult
+from forebay.runtime.release import VERSION
 from forebay.runtime.state import ServiceState
 
 type ApplyContext = ServicerContext[pb.ApplyRequest, pb.ApplyResponse]
@@ -65,7 +65,7 @@ class ConfigServicer(ConfigServiceServicer):
         response = pb.GetStatusResponse(
             revision=revisions.current,
             service=self._state.name,
-            version=version("forebay"),
+            version=VERSION,
             ready=self._state.ready,
             parts=list(self._parts.by_name),
         )

@@ -1,11 +1,11 @@
 """Prometheus metrics that the runtime reports for every service."""
 
 from collections.abc import Iterable
-from importlib.metadata import version
 
 from prometheus_client.metrics_core import GaugeMetricFamily, InfoMetricFamily, Metric
 
 from forebay.runtime.config.revisions import Revisions
+from forebay.runtime.release import VERSION
 from forebay.runtime.state import ServiceState
 
 
@@ -15,9 +15,7 @@ def host_metrics(state: ServiceState, revisions: Revisions, stream_limit: int) -
     They cover the version, readiness, status problems, applied configuration, limit on gRPC streams, memory use of the
     Spill (Redis), and certificate expiry.
     """
-    yield InfoMetricFamily(
-        "forebay", "Service name and version.", {"service": state.name, "version": version("forebay")}
-    )
+    yield InfoMetricFamily("forebay", "Service name and version.", {"service": state.name, "version": VERSION})
     yield GaugeMetricFamily("forebay_ready", "1 if the service is ready for requests.", value=float(state.ready))
     degraded = GaugeMetricFamily(
         "forebay_degraded", "1 for each reason that the service is degraded.", labels=["reason"]
