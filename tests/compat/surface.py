@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import is_dataclass
 from enum import Enum
+from functools import cache
 from importlib import import_module
 from importlib.metadata import distribution
 from pathlib import Path
@@ -87,11 +88,11 @@ def _members(value) -> set[str]:
     return {name for name in names if not name.startswith("_")}
 
 
-def _assigned_attributes(cls: type) -> Iterator[str]:
-    for function in filter(inspect.isfunction, vars(cls).values()):
-        yield from (
-            each.argval for each in dis.get_instructions(inspect.unwrap(function)) if each.opname == "STORE_ATTR"
-        )
+@cache
+def _assigned_attributes(cls: type) -> frozenset[str]:
+    functions = map(inspect.unwrap, filter(inspect.isfunction, vars(cls).values()))
+    instructions = (each for function in functions for each in dis.get_instructions(function))
+    return frozenset(each.argval for each in instructions if each.opname == "STORE_ATTR")
 
 
 def _parameters(value) -> str:
