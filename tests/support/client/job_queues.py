@@ -16,6 +16,6 @@ async def remaining(store, queue="jobs"):
 
 async def until_empty(store, queue="jobs"):
     async def is_empty():
-        return not await remaining(store, queue)
+        return not [each async for each in store.browse(queue)]
 
     await eventually(is_empty)
