@@ -12,6 +12,7 @@ THROTTLED_FIELDS = frozenset(
         "backlog",
         "connections",
         "consumers",
+        "failed",
         "fill",
         "forwarders",
         "meanMilliseconds",

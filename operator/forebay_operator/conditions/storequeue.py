@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 
-SUMMARY_FIELDS = ("messages", "ready", "unacknowledged")
+SUMMARY_FIELDS = ("messages", "ready", "unacknowledged", "failed")
 """The fields of a StoreQueue's status that keep their last value while the Store or the queue is down.
 
 They are not reset, because the messages that they count still exist.
@@ -39,6 +39,7 @@ def storequeue_status(queue: Body, views: Sequence[PodView], now: datetime, issu
         summary["messages"] = rounded(sum(map(total_messages, found)))
         summary["ready"] = rounded(sum(status.ready for status in found))
         summary["unacknowledged"] = rounded(sum(status.unacked for status in found))
+        summary["failed"] = rounded(sum(status.failed for status in found))
         if settings := found[0].settings:
             summary["settings"] = [{"name": row.name, "value": row.value, "source": row.source} for row in settings]
     if not any(status.messages or status.state == pb.QUEUE_STATE_RUNNING for status in found):

@@ -23,7 +23,7 @@ class QueueSummary:
     total: int = 0
     running: int = 0
     messages: int = 0
-    """The number of messages in any state in all queues, including the internal ones."""
+    """The number of messages in any state in all queues, including the internal ones and the failed jobs."""
 
     def extended(self, queues: Sequence[QueueStatus]) -> QueueSummary:
         """Return a new summary that also includes `queues`."""
@@ -33,5 +33,5 @@ class QueueSummary:
             self.by_uid | {queue.uid: queue for queue in counted if not queue.HasField("declaration")},
             self.total + len(counted),
             self.running + sum(queue.state == QUEUE_STATE_RUNNING for queue in counted),
-            self.messages + sum(map(total_messages, queues)),
+            self.messages + sum(total_messages(queue) + queue.failed for queue in queues),
         )

@@ -34,6 +34,7 @@ from forebay.store.configuration import Implementations, Selection, queue_spec
 from forebay.store.policies import policy_file
 from forebay.store.policies.matching import Policy
 from forebay.store.policies.policy_set import PolicySet
+from forebay.store.queueing.dead_letters import failed_jobs
 from forebay.store.queueing.dead_letters.set_aside import is_set_aside_queue
 from forebay.store.queueing.hub import QueueHub
 from forebay.store.queueing.spec import QueueSpec
@@ -147,6 +148,8 @@ class QueueBackend(LifecycleBackend):
         Only `maxPriority` is returned, which is derived from the queue's directory.
         """
         found = await asyncio.to_thread(stored_queues, self._directory)
+        # A primary of 0.12.0 erases a queue without its failed jobs, which must then appear as detached data.
+        found = {data_id.removesuffix(failed_jobs.SUFFIX): 0 for data_id in found} | found
         return {data_id: {"maxPriority": priority} for data_id, priority in found.items()}
 
     async def existing(self, data_ids: Collection[str]) -> set[str]:

@@ -22,12 +22,14 @@ _GAUGES = {
     "waiting_for_key": "Ready messages that wait for an earlier one with their ordering key.",
     "blocked_key_seconds": "Longest time for which one message has held up later ones with its ordering key.",
     "dead_letters_pending": "Messages that are retained until their dead letters are durable.",
+    "failed": "Failed jobs that the queue keeps.",
+    "failed_bytes": "Size of the failed jobs in bytes.",
     "ready_bytes": "Size of the ready messages in bytes.",
     "unacked_bytes": "Size of the unacknowledged messages in bytes.",
     "consumers": "Connected consumers.",
     "consumer_capacity": "Fraction of recent time in which a consumer could accept a message immediately.",
 }
-_MESSAGE_GAUGES = "arriving", "ready", "unacked", "delayed", "waiting_for_key"
+_MESSAGE_GAUGES = "arriving", "ready", "unacked", "delayed", "waiting_for_key", "failed"
 _COUNTERS = {
     "published": "Messages published to the queue.",
     "delivered": "Messages delivered to consumers, including redeliveries.",
@@ -48,6 +50,7 @@ _COUNTERS = {
 _OTHER_COUNTERS = {
     "dead_letters_dropped": "Dead letters that a declared queue dropped because of a cycle.",
     "dead_letters_set_aside": "Dead letters set aside, because they had no target that took them.",
+    "failed_dropped": "Failed jobs that a queue with RabbitMQ's rules dropped for lack of disk space.",
     "index_damage": "Missing or damaged parts of the queue's index.",
 }
 _STATES = {

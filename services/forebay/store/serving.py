@@ -34,6 +34,7 @@ from forebay.store.service_metrics import service_metrics
 from forebay.store.tenancy.claims import RevokedClaims
 from forebay.store.tenancy.disk_relief import DiskRelief
 from forebay.store.tenancy.disk_shares import DiskShares
+from forebay.store.tenancy.expendable_jobs import ExpendableJobs
 from forebay.store.tenancy.undo_space import UndoSpace
 from forebay.store.tenancy.usage import collect_usage
 
@@ -71,6 +72,7 @@ class ServingStore:
         self._relief = DiskRelief(
             self._undo_space,
             clock,
+            failed=ExpendableJobs(hub),
             refused=self.mqtt.refused,
             set_aside=self.broker.set_aside,
             backlogs=OfflineBacklogs(self.mqtt),

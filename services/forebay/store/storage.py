@@ -85,6 +85,10 @@ class StoredQueue(NamedTuple):
         claimed = any(name.startswith(OWNER_MARK) for queue in queues[:1] for name in queue.marks())
         return cls(messages, sum(queue.octets + queue.unacked_octets for queue in queues), max_priority, claimed)
 
+    def including(self, other: StoredQueue) -> StoredQueue:
+        """Return these figures with the messages and bytes of `other` added."""
+        return self._replace(messages=self.messages + other.messages, bytes=self.bytes + other.bytes)
+
 
 class CountedBodies:
     """A wrapper of the persistent message store that ignores removals while reference counts are unknown.

@@ -109,6 +109,18 @@ CASES = {
         "An ordering key in queue jobs of news/hub-0 has not moved for 15 minutes.",
         (("queue", "jobs"),),
     ),
+    "failed jobs fill a small virtual host": Case(
+        "ForebayStoreFailedJobsFillDisk",
+        {
+            'forebay_store_failed_bytes{queue="jobs"}': "101x10",
+            'forebay_store_failed_bytes{queue="shop::jobs"}': "101x10",
+            'forebay_store_quota_limit{virtual_host="/",resource="stored bytes"}': "2000x10",
+            'forebay_store_quota_limit{virtual_host="shop",resource="stored bytes"}': "1000x10",
+        },
+        6,
+        "The failed jobs of queue shop::jobs of news/hub-0 take over a tenth of the available space.",
+        (("queue", "shop::jobs"), ("virtual_host", "shop")),
+    ),
     "keys with a backlog keep moving": Case("ForebayStoreKeyStuck", {BLOCKED_KEY: "30x20"}, 16),
     "backups stop in a namespace that denies access": Case(
         "ForebayNamespaceDenied",

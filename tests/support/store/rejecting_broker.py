@@ -8,7 +8,7 @@ from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.store.broker import BrokerHarness
-from support.store.hub import CONFIRMED, REJECT, RecordingConsumer
+from support.store.hub import CONFIRMED, REJECT, REQUEUE, RecordingConsumer
 from support.store.moves import RecordingDisk
 
 TO_FANOUT = {"x-dead-letter-exchange": "amq.fanout"}
@@ -49,6 +49,27 @@ async def reject(core, *bodies, name="jobs"):
     await consumer.deliveries(len(bodies))
     consumer.settle(1, len(bodies), REJECT)
     consumer.close()
+
+
+async def fail(core, *bodies, name="jobs", **fields):
+    """Publish jobs, and fail the first delivery of each."""
+    host, separator, local = name.rpartition("::")
+    assert await core.publish(local, *bodies, exchange=host + separator, **fields) == [CONFIRMED] * len(bodies)
+    consumer = RecordingConsumer(core.hub, name, credit=len(bodies))
+    for number in range(1, len(bodies) + 1):
+        await consumer.deliveries(number)
+        consumer.settle(number, disposition=REQUEUE)
+    consumer.close()
+
+
+async def failed_jobs(core, name="jobs"):
+    await idle(core, name)
+    keeper, _ = core.session().searchable(name, failed=True)
+    return [each.message for each in (await keeper.browse(0, 1000)).deliveries] if keeper else []
+
+
+async def failed_bodies(core, name="jobs"):
+    return [job.body for job in await failed_jobs(core, name)]
 
 
 async def set_aside(core, name=SET_ASIDE):

@@ -21,11 +21,12 @@ ASSIGNMENTS = {
             "sender": "Publish Send",
             "sender viewer": "GetPublisher",
             "sender receiver viewer": "GetQueue",
-            "receiver": "Consume Get Browse Find Trace ClaimQueue ReleaseQueue GetPositions ReadRange CommitPositions",
+            "receiver": "Consume Get Browse Find DeleteMessages ReplayFailed Trace ClaimQueue ReleaseQueue "
+            "GetPositions ReadRange CommitPositions",
             "viewer": "GetStore ListQueues ListExchanges ListBindings ListConnections ListClientEvents ListSessions "
             "ListRetained",
             "": "Purge Resend DeclareQueue DeleteQueue DeclareExchange DeleteExchange Bind Unbind DeleteSession "
-            "DeleteMessages DeleteRetained LoadMqttState CloseConnections Replicate GetReplica Promote",
+            "DeleteRetained LoadMqttState CloseConnections Replicate GetReplica Promote",
         },
     ],
     "Outfeed": [

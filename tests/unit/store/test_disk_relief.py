@@ -44,13 +44,19 @@ class FakeUndoSpace:
 
 
 class Volume:
-    def __init__(self, undo=0, refused=None, set_aside=None, backlogs=None):
+    def __init__(self, undo=0, refused=None, set_aside=None, backlogs=None, failed=None):
         self.undo = FakeUndoSpace(undo)
         self.refused, self.set_aside, self.backlogs = (
             FakeHolder(each or {}) for each in (refused, set_aside, backlogs)
         )
+        self.failed = FakeHolder(failed or {})
         self.relief = DiskRelief(
-            self.undo, FakeClock(), refused=self.refused, set_aside=self.set_aside, backlogs=self.backlogs
+            self.undo,
+            FakeClock(),
+            failed=self.failed,
+            refused=self.refused,
+            set_aside=self.set_aside,
+            backlogs=self.backlogs,
         )
 
     async def relieve(self, urgent=0, **spaces):
@@ -156,3 +162,9 @@ def test_garbage_collection_gets_its_turn_before_undo_copies_are_needed(before, 
     assert not space.lasting_lack(100)
     space.record(COLLECTION_SECONDS, now, before - now)
     assert space.lasting_lack(100) == lack
+
+
+async def test_all_failed_jobs_give_way_before_any_dead_letter():
+    volume = Volume(failed={"shop": 30}, set_aside={"shop": 500})
+    assert await volume.relieve(shop=Space(1000, 1000, allowance=0)) == (0, 0, 71, 0)
+    assert volume.failed.freed.total() == 30

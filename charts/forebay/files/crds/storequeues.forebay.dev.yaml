@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:f19f26504f29307c02043f01eee9f5585eb4edd9905137dbacadb4e6f65adec8
+    forebay.dev/checksum: sha256:490d2e279d4b9516a500c8b850ba11ccc6ed6ad80f77e68800cbe115136271de
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -56,6 +56,10 @@ spec:
     - name: Degraded
       type: string
       jsonPath: .status.conditions[?(@.type=="Degraded")].status
+    - name: Failed
+      type: integer
+      description: Number of failed jobs that the queue keeps
+      jsonPath: .status.failed
     schema:
       openAPIV3Schema:
         description: A queue of a Store, with the routing keys that it receives, its limits and its handling of failed messages.
@@ -253,7 +257,8 @@ spec:
                 default: 0
               deadLetter:
                 description: Destination of messages that expire, are rejected, overflow or exceed `deliveryLimit`. If omitted,
-                  messages that exceed `deliveryLimit` move to `amq.set-aside.kept`, and the others are discarded.
+                  a durable queue keeps the rejected messages and those that exceed `deliveryLimit` as its failed jobs, and
+                  the others are discarded.
                 type: object
                 properties:
                   address:
@@ -522,6 +527,12 @@ spec:
                 maximum: 9007199254740992
               unacknowledged:
                 description: Number of messages delivered but not yet acknowledged. Rounded to two significant digits.
+                type: integer
+                minimum: 0
+                maximum: 9007199254740992
+              failed:
+                description: Number of failed jobs that the queue keeps, apart from its messages. Rounded to two significant
+                  digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -39,7 +39,10 @@ _CONSUME_SAMPLES = _methods(_CONDUIT, "CreateSubscription GetSubscription Consum
 ROLES: Mapping[str, Mapping[str, Methods]] = {
     "Store": {
         SENDER: _methods(_STORE, "Publish Send GetPublisher GetQueue"),
-        RECEIVER: (*_methods(_STORE, "Consume Get Browse Find Trace GetQueue"), *_READ_BY_POSITION),
+        RECEIVER: (
+            *_methods(_STORE, "Consume Get Browse Find DeleteMessages ReplayFailed Trace GetQueue"),
+            *_READ_BY_POSITION,
+        ),
         VIEWER: (
             *_methods(_STORE, "GetStore ListQueues GetQueue GetPublisher ListExchanges ListBindings"),
             *_methods(_STORE, "ListConnections ListClientEvents ListSessions ListRetained"),

@@ -154,6 +154,7 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
             wide(status_column("Total", "messages", "Number of messages in all states")),
             parent_column("Store"),
             DEGRADED,
+            status_column("Failed", "failed", "Number of failed jobs that the queue keeps"),
         ),
     ),
     StoreExchange: Presentation(

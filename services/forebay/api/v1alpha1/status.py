@@ -204,6 +204,8 @@ class StoreQueueStatus(Status):
     """Number of messages ready for delivery. Rounded to two significant digits."""
     unacknowledged: Count | None = None
     """Number of messages delivered but not yet acknowledged. Rounded to two significant digits."""
+    failed: Count | None = None
+    """Number of failed jobs that the queue keeps, apart from its messages. Rounded to two significant digits."""
     consumers: Count | None = None
     """Number of consumers."""
     settings: Annotated[Items[EffectiveSetting], Field(max_length=32)] = ()

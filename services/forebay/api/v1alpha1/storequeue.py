@@ -185,7 +185,8 @@ class StoreQueueSpec(Model):
     dead_letter: DeadLetterAddress | None = None
     """Destination of messages that expire, are rejected, overflow or exceed `deliveryLimit`.
 
-    If omitted, messages that exceed `deliveryLimit` move to `amq.set-aside.kept`, and the others are discarded.
+    If omitted, a durable queue keeps the rejected messages and those that exceed `deliveryLimit` as its failed jobs,
+    and the others are discarded.
     """
     dead_letter_strategy: DeadLetterStrategy | None = None
     """What happens to a dead letter whose target is missing or full. If omitted, `AtLeastOnce`.

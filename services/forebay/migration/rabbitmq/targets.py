@@ -117,9 +117,8 @@ class StoreTarget:
             )
         for queue in declarations.queues:
             name = qualify(queue.vhost, queue.name)
-            await store.declare_queue(
-                name, durable=queue.durable, auto_delete=queue.auto_delete, arguments=queue.arguments
-            )
+            arguments = {"x-queue-type": "classic"} | queue.arguments  # A stated type keeps RabbitMQ's rules.
+            await store.declare_queue(name, durable=queue.durable, auto_delete=queue.auto_delete, arguments=arguments)
         for binding in declarations.bindings:
             await store.bind(
                 qualify(binding.vhost, binding.source),

@@ -4,6 +4,7 @@ from collections.abc import Iterable
 
 from forebay.pb.store.v1 import store_pb2 as pb
 
+MAX_ATTEMPTS = 65_535
 MAX_ERROR_BYTES = 1024
 MAX_NAME_BYTES = 255
 MAX_GROUPS = 1000
@@ -37,10 +38,10 @@ class ErrorSummary:
     """Counts failed messages by queue, reason and error, in bounded memory."""
 
     def __init__(self) -> None:
-        self._groups: dict[tuple[str, int, str], pb.ErrorGroup] = {}
+        self._groups: dict[tuple[str, int, str, bool], pb.ErrorGroup] = {}
 
-    def add_messages(self, deliveries: Iterable[pb.Delivery], queue: str) -> None:
-        """Count the failed ones among browsed messages of `queue`."""
+    def add_messages(self, deliveries: Iterable[pb.Delivery], queue: str, *, failed: bool = False) -> None:
+        """Count the failed ones among browsed messages of `queue`. `failed` says that they are its failed jobs."""
         for delivery in deliveries:
             if failure := latest_failure(delivery, queue):
                 group = pb.ErrorGroup(
@@ -51,14 +52,15 @@ class ErrorSummary:
                     position=delivery.position,
                     message_id=clip(delivery.message.message_id, MAX_NAME_BYTES),
                     consumer=failure.consumer,
+                    failed=failed,
                 )
                 self.add_group(group)
 
     def add_group(self, group: pb.ErrorGroup) -> None:
         """Count a group of messages that follow those counted so far."""
-        key: tuple[str, int, str] = group.queue, group.reason, group.error
+        key: tuple[str, int, str, bool] = group.queue, group.reason, group.error, group.failed
         if key not in self._groups and len(self._groups) >= MAX_GROUPS:
-            key = "", pb.DEATH_REASON_UNSPECIFIED, OTHER_ERRORS
+            key = "", pb.DEATH_REASON_UNSPECIFIED, OTHER_ERRORS, False
             group = pb.ErrorGroup(error=OTHER_ERRORS, count=group.count, position=group.position)
         if key in self._groups:
             self._groups[key].count += group.count

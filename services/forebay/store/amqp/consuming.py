@@ -89,6 +89,7 @@ class Consuming:
             priority=priority,
             shared=None if no_ack else self._shared,
             whole_prefetch=whole_prefetch,
+            is_amqp=True,
         )
         subscription = self._subscribe(queue, consumer, self)
         try:
@@ -106,7 +107,9 @@ class Consuming:
         """Send the first message of a queue, and return whether it had one."""
         getter = None if no_ack else self._getters.get(queue)
         if getter is None or getter.consumer.left:
-            getter = self._subscribe(queue, partial(Consumer, "", self._link.client.peer, no_ack=no_ack), self)
+            getter = self._subscribe(
+                queue, partial(Consumer, "", self._link.client.peer, no_ack=no_ack, is_amqp=True), self
+            )
             self._holders[getter] = None
             if not no_ack:
                 self._getters[queue] = getter

@@ -12,11 +12,12 @@ from forebay.common.errors import FailedPreconditionError, InvalidArgumentError,
 from forebay.common.qualified_names import describe as describe
 from forebay.common.qualified_names import qualify, split
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.store.failures import MAX_ATTEMPTS
 from forebay.store.queueing.delivery.ordering_keys import find_conflict
 from forebay.store.queueing.publishing.consistent_hash import MAX_WEIGHT_DIGITS, weight_of
 from forebay.store.queueing.publishing.exchange_types import CONSISTENT_HASH, MATCH_MODES, TYPES
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
-from forebay.store.queueing.spec import QueueSpec
+from forebay.store.queueing.spec import QueueSpec, default_overflow
 
 MAX_BRACKETS = 64
 """Maximum number of arrays and objects in the JSON arguments of a declaration, which bounds their nesting."""
@@ -123,6 +124,10 @@ def _stated_settings(queue: pb.QueueDeclaration) -> Settings:
         settings = from_arguments(parse(queue.arguments))
     except ArgumentError as error:
         raise _refusal(error) from None
+    if queue.max_attempts:
+        if "x-delivery-limit" in parse(queue.arguments):
+            raise invalid_field("max_attempts", "cannot be combined with the argument x-delivery-limit: omit one")
+        settings["delivery_limit"] = checked("max_attempts", queue.max_attempts, Count(1, MAX_ATTEMPTS))
     if settings.get("always_persistent") and (not queue.durable or queue.exclusive or queue.auto_delete):
         raise invalid("x-queue-type", "quorum", "it for a durable queue that is neither exclusive nor auto-delete")
     return settings
@@ -138,7 +143,15 @@ def declared_spec(queue: pb.QueueDeclaration, uid: str) -> QueueSpec:
     settings["lifts_delivery_limit"] = given.get("x-delivery-limit") == -1
     if (high := given.get(HIGH_PRIORITY)) is not None:
         settings |= {"high_priority": checked(HIGH_PRIORITY, high, Count(1, 255)), "max_priority": 1}
+    if queue.rules == pb.QUEUE_RULES_FOREBAY:
+        settings = {"has_forebay_rules": True, "overflow": default_overflow(stated, rabbitmq=False)} | settings
+    settings["auto_delete"] = queue.auto_delete
     return QueueSpec(queue.name, uid, durable=durable, temporary=not durable, declared=True, stated=stated, **settings)
+
+
+def asks_for_rabbitmq_rules(queue: pb.QueueDeclaration) -> bool:
+    """Return whether a new queue gets RabbitMQ's rules whichever protocol declares it."""
+    return queue.auto_delete or not queue.durable or bool({"x-expires", "x-queue-type"} & parse(queue.arguments).keys())
 
 
 def check_ordering_key(queue: pb.QueueDeclaration) -> None:

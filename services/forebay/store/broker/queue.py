@@ -8,6 +8,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.backing.run import Run as Run
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
 from forebay.store.queueing.queue_status import QueueCounters
+from forebay.store.queueing.selection.matching import Visibility
 from forebay.store.queueing.selection.trace import Trace
 from forebay.store.queueing.spec import QueueSpec
 
@@ -26,6 +27,11 @@ class Queue(Protocol):
     @property
     def counters(self) -> QueueCounters:
         """The queue's cumulative message counts since the Store started."""
+        ...
+
+    @property
+    def failed(self) -> Queue | None:
+        """The internal queue with this queue's failed jobs, or None if it has never had one."""
         ...
 
     # Consuming
@@ -102,12 +108,15 @@ class Queue(Protocol):
         """
         ...
 
-    async def find(self, request: pb.FindRequest, count: int) -> pb.FindResponse:
+    async def find(self, request: pb.FindRequest, count: int, is_visible: Visibility = None) -> pb.FindResponse:
         """Search a part of the queue, and return up to `count` matching messages without removing them."""
         ...
 
     async def delete_messages(
-        self, request: pb.DeleteMessagesRequest, on_deleted: Callable[[Iterable[pb.Message]], None]
+        self,
+        request: pb.DeleteMessagesRequest,
+        on_deleted: Callable[[Iterable[pb.Message]], None],
+        is_visible: Visibility = None,
     ) -> pb.DeleteMessagesResponse:
         """Delete or count the matching messages in a part of the queue; the deletion is durable on return."""
         ...

@@ -4,6 +4,7 @@ Queue and exchange names include their virtual host.
 """
 
 import secrets
+from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
 from urllib.parse import quote
@@ -21,11 +22,15 @@ from forebay.store.broker.declared_queues import REFUSED_QUEUE, DeclaredQueue
 from forebay.store.broker.queue import Queue
 from forebay.store.broker.records import Forwarding
 from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE, is_set_aside_queue
+from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.batch_routing import DELAYED
 from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
+from forebay.store.queueing.selection.deletion import checked_matcher
+from forebay.store.queueing.selection.matching import Visibility
 
 CONFIGURE, WRITE, READ = Permission.CONFIGURE, Permission.WRITE, Permission.READ
 RESERVED = "amq."
+SET_ASIDE_CONTENTS = "dead letters that are set aside"
 
 
 class Session:
@@ -163,14 +168,44 @@ class Session:
             return self._delayed_queue(name)
         return self.queue(name) if self.principal.restricted else self.broker.queue(name)
 
+    def searchable(
+        self, name: str, *, failed: bool, needs: Callable[[Iterable[bool]], bool] = any
+    ) -> tuple[Queue | None, Visibility]:
+        """Return the queue in which to search, or None if it has never had a message, and which messages to look at.
+
+        With `failed`, it is the queue of the failed jobs of `name`. All virtual hosts share the delayed messages, and a
+        StoreUser gets those for which it may read `any` or `all` of the target queues, as `needs` says.
+        """
+        host, local = split(name)
+        if is_set_aside_queue(name):
+            self._require_full_access(name, SET_ASIDE_CONTENTS)
+            return None if failed else self.broker.set_aside.by_name.get(name), None
+        if local != DELAYED or self.broker.has_queue(name):
+            return self.inspect(name).failed if failed else self.inspect(name), None
+
+        def is_visible(message: pb.Message) -> bool:
+            if split(message.exchange)[0] != host:
+                return False
+            if not self.principal.restricted:
+                return True
+            targets = delayed_routes.destinations(self.broker.topology, message)
+            return bool(targets) and needs(
+                self.broker.has_queue(queue) and self.principal.may(READ, queue) for queue in targets
+            )
+
+        sees_all = name == DELAYED and not self.principal.restricted
+        return None if failed else self.broker.delayed.process, None if sees_all else is_visible
+
     def _delayed_queue(self, name: str) -> Queue:
         shared = f"all virtual hosts share the queue {DELAYED}"
         if self.principal.restricted:
-            problem = f"user '{self.principal.name}' has no access to delayed messages, because {shared}"
-            remedy = "call without a StoreUser's login, in the virtual host /"
+            problem = f"user '{self.principal.name}' may only browse and delete its delayed messages, because {shared}"
+            remedy = "select the messages, or call without a StoreUser's login, in the virtual host /"
             raise PermissionDeniedError(f"{problem}: {remedy}", reason="ACCESS_DENIED")
         if name != DELAYED:
-            raise NotFoundError(f"queue {name:.600} does not exist, because {shared}: read it in the virtual host /")
+            raise NotFoundError(
+                f"queue {name:.600} does not exist, because {shared}: select messages, or use the virtual host /"
+            )
         if not self.broker.delayed.process:
             raise NotFoundError(f"queue {DELAYED} does not exist yet: it is created for the first delayed message")
         return self.broker.delayed.process
@@ -187,7 +222,7 @@ class Session:
             raise PermissionDeniedError(f"{problem}: {remedy}", reason="ACCESS_DENIED")
 
     def _set_aside_queue(self, name: str) -> Queue:
-        self._require_full_access(name, "dead letters that are set aside")  # They come from any queue, and go to any.
+        self._require_full_access(name, SET_ASIDE_CONTENTS)  # They come from any queue, and go to any.
         if name not in self.broker.set_aside.by_name:
             remedy = "see `forebay store queues`; outside the virtual host /, write HOST::NAME"
             raise NotFoundError(f"no dead letter has been set aside in {name:.600}: {remedy}")
@@ -208,6 +243,18 @@ class Session:
             self.record("dead letters resent", queue=name, messages=response.resent)
         return response
 
+    async def replay_failed(self, request: pb.ReplayFailedRequest) -> pb.ReplayFailedResponse:
+        """Move failed jobs back into their queue, and log that."""
+        self.queue(request.queue)
+
+        async def replay_and_record() -> pb.ReplayFailedResponse:
+            response = await self.broker.replay_failed(request)
+            if response.replayed:
+                self.record("failed jobs replayed", queue=request.queue, messages=response.replayed)
+            return response
+
+        return await shielded(replay_and_record())
+
     async def declare_queue(self, declaration: pb.QueueDeclaration) -> Queue:
         """Create a queue, or check that the existing one is equivalent. An empty name is replaced by a random one."""
         host, local = self._split(declaration.name)
@@ -227,6 +274,8 @@ class Session:
             _check_not_reserved("queue", local)
             self._check_dead_letters(declaration)
             arguments.check_ordering_key(declaration)
+            if arguments.asks_for_rabbitmq_rules(declaration):
+                declaration.ClearField("rules")
             queues.add_defaults(declaration)
             await self._create_queue(declaration)
         if problem := arguments.describe_ignored(declaration):
@@ -270,6 +319,8 @@ class Session:
         if declared:
             self.broker.queues.add_defaults(declaration)
             arguments.check_same_queue(declaration, declared.declaration)
+            if declaration.max_attempts:
+                await self.broker.queues.set_max_attempts(declared, declaration.max_attempts)
         else:
             arguments.check_fits_resource(declaration, process.spec)
             if arguments.queue_settings(declaration).get("always_persistent"):
@@ -326,11 +377,14 @@ class Session:
 
     async def delete_messages(self, request: pb.DeleteMessagesRequest) -> pb.DeleteMessagesResponse:
         """Delete or count the selected messages in a part of a queue, and log a deletion."""
-        queue = self.inspect(request.queue)
+        queue, is_visible = self.searchable(request.queue, failed=request.selector.failed, needs=all)
+        if queue is None:
+            checked_matcher(request)
+            return pb.DeleteMessagesResponse()
         on_deleted = self.broker.delayed_bytes.release if queue.spec.delays else lambda _: None
 
         async def delete_and_record() -> pb.DeleteMessagesResponse:
-            response = await queue.delete_messages(request, on_deleted)
+            response = await queue.delete_messages(request, on_deleted, is_visible)
             if response.deleted and not request.dry_run:
                 self.record("messages deleted", queue=queue.spec.name, messages=response.deleted)
             return response

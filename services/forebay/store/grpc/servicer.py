@@ -187,11 +187,15 @@ class StoreServicer(GeneratedServicer):
     async def Browse(self, request: pb.BrowseRequest, context: Context) -> pb.BrowseResponse:
         """Return messages without removing them, or a summary of their errors."""
         count = checked_count("count", request.count, DEFAULT_BROWSE_COUNT)
-        page = await self._session(context).inspect(request.queue).browse(request.position, count)
+        queue, is_visible = self._session(context).searchable(request.queue, failed=request.failed)
+        page = await queue.browse(request.position, count) if queue else pb.BrowseResponse()
+        if is_visible:
+            visible = (each for each in page.deliveries if is_visible(each.message))
+            page = pb.BrowseResponse(deliveries=visible, next=page.next)
         if not request.summarize:
             return page
         summary = ErrorSummary()
-        summary.add_messages(page.deliveries, request.queue)
+        summary.add_messages(page.deliveries, request.queue, failed=request.failed)
         return pb.BrowseResponse(groups=summary.groups(), next=page.next)
 
     async def Purge(self, request: pb.PurgeRequest, context: Context) -> pb.PurgeResponse:
@@ -202,17 +206,24 @@ class StoreServicer(GeneratedServicer):
     async def Find(self, request: pb.FindRequest, context: Context) -> pb.FindResponse:
         """Return the messages that match a selector, without removing them."""
         count = checked_count("count", request.count, DEFAULT_BROWSE_COUNT)
-        return await self._session(context).inspect(request.queue).find(request, count)
+        queue, is_visible = self._session(context).searchable(request.queue, failed=request.selector.failed)
+        return await queue.find(request, count, is_visible) if queue else pb.FindResponse()
 
     async def DeleteMessages(self, request: pb.DeleteMessagesRequest, context: Context) -> pb.DeleteMessagesResponse:
         """Delete or count the messages that match a selector."""
         return await self._session(context).delete_messages(request)
+
+    async def ReplayFailed(self, request: pb.ReplayFailedRequest, context: Context) -> pb.ReplayFailedResponse:
+        """Move failed jobs back into their queue."""
+        return await self._session(context).replay_failed(request)
 
     async def Trace(self, request: pb.TraceRequest, context: Context) -> AsyncIterator[pb.TraceResponse]:
         """Stream what happens to the messages of a queue."""
         session = self._session(context)
         if self._ending.is_set():
             raise shutdown_error()
+        if request.selector.failed:
+            raise invalid_field("selector.failed", "cannot be traced: omit it, to see each job as it fails")
         queue = session.inspect(request.queue)
         with counted_stream(self._connections, session.principal):
             send_heartbeats(context, pb.TraceResponse)
@@ -290,6 +301,7 @@ class StoreServicer(GeneratedServicer):
         if request.queue.exclusive:
             raise invalid_field("queue.exclusive", "needs an AMQP connection: use auto_delete or x-expires")
         session = self._session(context)
+        request.queue.rules = pb.QUEUE_RULES_FOREBAY
         queue = await session.declare_queue(request.queue)
         status = session.broker.with_declaration(queue.status())
         return pb.DeclareQueueResponse(status=status, notice=describe_ignored(request.queue))

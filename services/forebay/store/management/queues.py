@@ -75,12 +75,14 @@ class QueueReports:
         return self._describe(queue) | {"consumer_details": _consumers(request, channels, queue)}
 
     async def _internal_queues(self, request: Request) -> list[Json]:
-        """Return the name and message count of the Store's queues for undeliverable and delayed messages.
+        """Return the name and message count of the Store's queues for failed, undeliverable and delayed messages.
 
         The delayed queue serves all virtual hosts, so only an administrator of the whole Store sees it.
         """
         principal = request.session.principal
-        queues = [queue for queue in self._broker.list_queues(principal).entries if queue.spec.sets_aside]
+        listed = self._broker.list_queues(principal).entries
+        queues = [queue for queue in listed if queue.spec.sets_aside]
+        queues += [queue.failed for queue in listed if queue.failed]
         if principal.administers_store and self._broker.delayed.process:
             queues.append(self._broker.delayed.process)
         return [{"name": queue.spec.name, "messages": queue.total_messages} for queue in queues]

@@ -96,7 +96,7 @@ class PolicySet:
         Either may be absent.
         """
         kind = PolicyTarget.QUORUM_QUEUES if _is_quorum(queue) else PolicyTarget.CLASSIC_QUEUES
-        return [] if _serves_protocol(queue) else self._find(queue.name, kind)
+        return [] if queue.serves_protocol else self._find(queue.name, kind)
 
     def apply(self, queue: QueueSpec) -> QueueSpec:
         """Return a queue's settings with the current policies and defaults applied.
@@ -108,7 +108,7 @@ class PolicySet:
             return queue
         values = _values(self._resolve(queue, policies))
         settings: dict[str, Any] = (
-            _UNSET | {"overflow": default_overflow(queue.stated, declared=queue.declared)} | values
+            _UNSET | {"overflow": default_overflow(queue.stated, rabbitmq=queue.has_rabbitmq_rules)} | values
         )
         if "delivery_limit" not in queue.stated:
             settings["lifts_delivery_limit"] = values.get("delivery_limit") == 0
@@ -147,7 +147,7 @@ class PolicySet:
 
     def _resolve(self, queue: QueueSpec, policies: list[Policy]) -> dict[str, Source]:
         own = Source(ARGUMENT if queue.declared else RESOURCE, queue.stated)
-        defaults = Source(DEFAULT, {}) if _serves_protocol(queue) else self._default_source(queue)
+        defaults = Source(DEFAULT, {}) if queue.serves_protocol else self._default_source(queue)
         sources = [Source(policy.source, policy.settings) for policy in policies]
         return resolve(own, sources, defaults, declared=queue.declared, quorum=_is_quorum(queue))
 
@@ -182,16 +182,6 @@ class PolicySet:
 
 def _is_quorum(queue: QueueSpec) -> bool:
     return bool(queue.stated.get("always_persistent"))
-
-
-def _serves_protocol(queue: QueueSpec) -> bool:
-    """Return whether the Store created a queue for its own purposes, so that no policy applies to it.
-
-    Examples are the internal queues, and the queues for direct reply-to, MQTT shared subscriptions and refused MQTT
-    messages.
-    """
-    name = split(queue.name)[1]
-    return queue.internal or (queue.declared and name.startswith("amq.") and not name.startswith("amq.gen-"))
 
 
 def _values(sources: dict[str, Source]) -> Settings:

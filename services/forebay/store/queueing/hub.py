@@ -1,7 +1,7 @@
 """Owns all queues of a Store, and handles publishers, consumers and configuration changes.
 
 - A queue that is removed from the configuration is detached: it is closed, but its files stay on disk. Only `erase`
-  deletes them.
+  deletes them. Its failed jobs are opened, closed, counted and erased with it.
 - A queue that cannot be opened is retried while the others run. If the Store has to recount the references to message
   bodies at that start, it reclaims no disk space until it restarts, because the unopened queue may refer to any body.
 - Dead letters wait while the configuration changes or the hub closes, because their target queues may be briefly
@@ -45,6 +45,7 @@ from forebay.store.budgets.intake import Intake
 from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.accounting.memory_control import MemoryControl
 from forebay.store.queueing.commit.group_committer import FsyncPolicy, GroupCommitter
+from forebay.store.queueing.dead_letters import failed_jobs
 from forebay.store.queueing.dead_letters.forwarder import LetterForwarder
 from forebay.store.queueing.dead_letters.publisher import DELETIONS
 from forebay.store.queueing.live_queue import HubLinks, LiveQueue, MemoryHooks, QueueListeners
@@ -121,7 +122,7 @@ class QueueHub:
         self._followers = followers
         self._temporary_committer: GroupCommitter | None = None
         self.router = MessageRouter(self._committer_of)
-        self.letters = LetterForwarder(self.router, lambda: self._now_ms)
+        self.letters = LetterForwarder(self.router, lambda: self._now_ms, self._keeper_of)
         memory = self.memory
         hooks = MemoryHooks(memory.queues.changed, memory.grew, memory.deliveries, memory.process.expect)
         deletions = {reason: NoticeLog(event, clock.monotonic) for reason, event in DELETIONS.items()}
@@ -132,6 +133,8 @@ class QueueHub:
         Applying a configuration leaves these queues running. If it lists one of them, that queue is removed from this
         set and is managed by the configuration from then on.
         """
+        self.keepers = 0
+        """Number of the open internal queues that keep failed jobs."""
         self._bindings: list[Binding] = []
         self._queues: dict[str, QueueProcess] = {}
         """All configured and added queues, by UID."""
@@ -221,7 +224,11 @@ class QueueHub:
         """Return the UIDs of the queues that cannot be closed until the disk has space."""
         if not self.disk_full:
             return set()
-        running = ((uid, process.live) for uid, process in self._queues.items() if process.live)
+        running = (
+            (uid.removesuffix(failed_jobs.SUFFIX), process.live)
+            for uid, process in self._queues.items()
+            if process.live
+        )
         return {uid for uid, live in running if live.core.uncommitted or self._committer.is_held_up(live)}
 
     @property
@@ -287,6 +294,11 @@ class QueueHub:
         If `source` is not empty, only the dead letters that came from the queue of that name are resent.
         """
         return await queue.resend(count, partial(self.letters.resend, queue.spec, source))
+
+    async def replay_failed(self, request: pb.ReplayFailedRequest) -> pb.ReplayFailedResponse:
+        """Move failed jobs back into their queue."""
+        queue = self.queue(request.queue)
+        return await queue.replay_failed(request, partial(self.letters.move, queue))
 
     # Inspection
     @property
@@ -370,7 +382,7 @@ class QueueHub:
             self.letters.reconfiguring = True
             if removed:
                 self._bind()
-                await asyncio.gather(*(process.detach() for process in removed))
+                await asyncio.gather(*map(self._detach, removed))
             violations: dict[str, FieldViolation] = {}
             async for uid, known in in_turns(self._configured().items()):
                 if wanted[uid] is not known.spec:
@@ -390,8 +402,7 @@ class QueueHub:
         self.unmanaged.update(queue.uid for queue in queues)
         self._start(queues)
         processes = [self._queues[queue.uid] for queue in queues]
-        for process in processes:
-            await process.ready.wait()
+        await _until_ready(processes)
         return processes
 
     def set_name(self, name: str, process: QueueProcess | None) -> None:
@@ -405,12 +416,29 @@ class QueueHub:
     async def remove(self, process: QueueProcess) -> None:
         """Stop and close a queue that was started with `add`, after its name has been removed."""
         spec = process.spec
-        await process.detach()
+        await self._detach(process)
         del self._queues[spec.uid]
         self.unmanaged.remove(spec.uid)
         if spec.temporary:
             for level in ("", *(f"/p{level}" for level in range(spec.max_priority + 1))):
                 self._storage.indexes.forget(queue_path(spec.uid) + level)
+
+    async def _detach(self, process: QueueProcess) -> None:
+        await process.detach()
+        if process.failed:
+            await self.remove(process.failed)
+            self.keepers -= 1
+
+    def _keeper_of(self, queue: QueueSpec, start_gate: asyncio.Event | None = None) -> QueueProcess:
+        """Return the internal queue for the failed jobs of an open queue, and start it if necessary."""
+        process = self._queues[queue.uid]
+        if not process.failed:
+            spec = failed_jobs.keeper_spec(process.spec)
+            self.unmanaged.add(spec.uid)
+            self._start([spec], start_gate)
+            process.failed = self._queues[spec.uid]
+            self.keepers += 1
+        return process.failed
 
     def _committer_of(self, queue: QueueSpec) -> GroupCommitter:
         if not queue.temporary:
@@ -452,6 +480,14 @@ class QueueHub:
             return self._detached[uid]
 
     async def _read_detached(self, uid: str) -> StoredQueue:
+        stored, failed = await self._read_directory(uid), uid + failed_jobs.SUFFIX
+        if self._storage.has(failed) and (jobs := await self._read_directory(failed)):
+            return stored.including(jobs) if stored else jobs
+        if stored is None:
+            raise NotFoundError(f"no queue is stored under the id {uid}", resource=Resource("StoreQueue", uid))
+        return stored
+
+    async def _read_directory(self, uid: str) -> StoredQueue | None:
         try:
             stored = await self._storage.inspect(uid) if self._storage.has(uid) else None
         except (MessageStoreError, OSError) as error:
@@ -459,8 +495,6 @@ class QueueHub:
         # An empty queue would be erased, on the mirrors too.
         if not (stored and stored.messages) and self._followers and not self._followers.check_empty(uid):
             raise UnavailableError(f"the files of detached queue {uid} have vanished", reason="QUEUE_CRASHED")
-        if stored is None:
-            raise NotFoundError(f"no queue is stored under the id {uid}", resource=Resource("StoreQueue", uid))
         return stored
 
     async def erase(self, uid: str) -> None:
@@ -475,10 +509,12 @@ class QueueHub:
                 problem = f"queue {process.spec.name} is in use: remove it from the configuration first"
                 raise FailedPreconditionError(problem, reason="NOT_DETACHED")
             self._detached.pop(uid, None)
-            if self._followers:
-                self._followers.forget(uid)
-            if self._storage.has(uid):
-                await self._storage.erase(uid)
+            failed = uid + failed_jobs.SUFFIX
+            for data_id in (failed, uid) if self._storage.has(failed) else (uid,):
+                if self._followers:
+                    self._followers.forget(data_id)
+                if self._storage.has(data_id):
+                    await self._storage.erase(data_id)
             if self._followers:
                 await self._committer.barrier()
 
@@ -500,18 +536,21 @@ class QueueHub:
             )
             self._queues[queue.uid] = process
             process.start(self._tasks)
+            if queue.durable and self._storage.has(queue.uid + failed_jobs.SUFFIX):
+                self._keeper_of(queue, start_gate)
 
     def _queue_started(self, process: QueueProcess, live: LiveQueue) -> None:
         if not process.spec.internal:
             epoch = self._followers.epoch if self._followers else 0
             crashed = bool(process.reason) or not (epoch or self._storage.persistent.report.clean)
             live.dispatcher.restore(crashed=crashed, epoch=epoch)
+        if (owner := self._queues.get(process.spec.uid.removesuffix(failed_jobs.SUFFIX))) and owner.live:
+            owner.live.dead_letters.retry_now()  # Its failed jobs may be waiting for this start.
         for listener in self.listeners.started:
             listener(live)
 
     async def _bind_when_ready(self) -> None:
-        for process in self._configured().values():
-            await process.ready.wait()
+        await _until_ready(self._configured().values())
         self._bind()
         self.letters.reconfiguring = False
         self.retry_dead_letters()
@@ -618,6 +657,13 @@ class QueueHub:
 def fsync_policy(spec: StoreSpec) -> FsyncPolicy:
     """Return the fsync policy that a Store specifies."""
     return FsyncPolicy(spec.fsync.mode.value, spec.fsync.interval.total_seconds())
+
+
+async def _until_ready(processes: Iterable[QueueProcess]) -> None:
+    for process in processes:
+        await process.ready.wait()
+        if process.failed:
+            await process.failed.ready.wait()
 
 
 def _statuses(processes: Iterable[QueueProcess]) -> list[pb.QueueStatus]:

@@ -1,16 +1,13 @@
-"""Defines the fixed differences in behavior between StoreQueues, classic queues and quorum queues.
+"""Defines the fixed differences between Forebay's rules and RabbitMQ's, for classic and quorum queues.
 
-These differences do not depend on a queue's settings. Queues that clients declare behave like those of RabbitMQ.
+These differences do not depend on a queue's settings, but on the protocol that has created it.
 """
 
 from typing import NamedTuple
 
 
 class QueueRules(NamedTuple):
-    """Flags for the behavior that differs between StoreQueues, classic queues and quorum queues.
-
-    The default values describe a StoreQueue.
-    """
+    """Flags for the behavior that differs between the kinds of queue. The default values are Forebay's rules."""
 
     counts_bodies_only: bool = False
     """Whether the queue's size limit counts only bodies, rather than whole messages."""
@@ -34,9 +31,10 @@ class QueueRules(NamedTuple):
     retains_dead_letters: bool = True
     """Whether the queue's default dead-letter strategy is `AtLeastOnce`."""
     drops_dead_ends: bool = False
-    """Whether the queue deletes a message at its delivery limit if it has no dead-letter target, and in a cycle.
+    """Whether the queue may delete a dead letter that has nowhere to go.
 
-    If not, it sets those messages aside, and also the dead letters that are waiting when it loses its target.
+    It then deletes those in a cycle, and those that AMQP clients reject while it has no target. Its failed jobs give
+    way when the disk is full.
     """
     keeps_set_aside_letters: bool = False
     """Whether the queue's undeliverable dead letters are protected as with the strategy `AtLeastOnce`.
@@ -73,13 +71,13 @@ FORMER_CLASSIC = _DECLARED._replace(drops_lowest_priority=True, keeps_set_aside_
 FORMER_QUORUM = FORMER_CLASSIC._replace(preempts_active_consumer=True, sends_requeued_back=True)
 
 
-def choose_rules(*, declared: bool, quorum: bool, former: bool) -> QueueRules:
+def choose_rules(*, rabbitmq: bool, quorum: bool, former: bool) -> QueueRules:
     """Return the `QueueRules` for a StoreQueue, a classic queue or a quorum queue.
 
-    `former` means that a client declared the queue before release 0.5.0. Unless `declared` is set, the rules of a
+    `former` means that a client declared the queue before release 0.5.0. Unless `rabbitmq` is set, the rules of a
     StoreQueue apply. That includes internal queues, and StoreQueues that a client has redeclared as quorum queues.
     """
-    if not declared:
+    if not rabbitmq:
         return STORE_QUEUE
     if former:
         return FORMER_QUORUM if quorum else FORMER_CLASSIC

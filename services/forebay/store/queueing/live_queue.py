@@ -46,7 +46,7 @@ from forebay.store.queueing.commit.moves import Moves
 from forebay.store.queueing.commit.waiters import CommitWaiter, FutureWaiter, RemovalFuture
 from forebay.store.queueing.dead_letters import deaths, resending
 from forebay.store.queueing.dead_letters.deaths import Reason
-from forebay.store.queueing.dead_letters.forwarded import Forward
+from forebay.store.queueing.dead_letters.forwarded import Forward, Forwarded
 from forebay.store.queueing.dead_letters.publisher import DeadLetterPublisher
 from forebay.store.queueing.delivery.dispatcher import DeliveryDispatcher
 from forebay.store.queueing.delivery.responses import ENVELOPE_BYTES
@@ -133,6 +133,10 @@ class HubLinks(NamedTuple):
     deletion_logs: Mapping[Reason, NoticeLog]
 
 
+def _always_leads(_resume: Callable[[], None]) -> bool:
+    return True
+
+
 class LiveQueue:
     """A running queue. Each restart of the queue creates a new instance.
 
@@ -193,6 +197,7 @@ class LiveQueue:
             on_wake=self._wakeup.set,
             deliveries=links.memory.deliveries,
             on_growth=self._grew,
+            leads=committer.followers.leads if committer.followers else _always_leads,
         )
         indexes = [level.index for level in self._built_in_levels if isinstance(level.index, LoggedIndex)]
         self._moves = QueueMoves(self, self.core, indexes, links.moves, committer.followers)
@@ -395,7 +400,8 @@ class LiveQueue:
         for position in admitted.oversized:
             confirm.note([position], TOO_LARGE, limits.oversize_reason(core.spec, incoming.sizes[position]))
         confirm.note(admitted.refused, REFUSED, admitted.reason)
-        is_final = not (admitted.host_full or incoming.messages.publisher.keeps_refused)
+        # A dead letter would be a second copy of a message that stays in its source.
+        is_final = not (admitted.host_full or incoming.messages.publisher.keeps_refused or incoming.messages.forwarding)
         if core.spec.overflow == "reject-publish-dead-letter" and is_final:
             self._dead_letter_refused(incoming, admitted.refused, confirm)
 
@@ -764,6 +770,12 @@ class LiveQueue:
         """Resend up to `count` messages from the head of this queue of undeliverable dead letters."""
         return await resending.resend(self.core, self._moves, self._guarded, count, send)
 
+    async def replay(self, found: Sequence[pb.Delivery], send: resending.Resend) -> Forwarded | None:
+        """Move jobs out of this queue of failed jobs; see `resending.replay`."""
+        if self._ended or self._failure:  # Its successor may use the positions again.
+            raise UnavailableError(f"queue {self.core.spec.name} stopped: try again")
+        return await resending.replay(self.core, self._moves, self._guarded, found, send)
+
     # Background maintenance
     async def work(self) -> None:
         """Run timers and disk reads until cancelled. Raises the exception that crashed the queue."""
@@ -843,8 +855,7 @@ class LiveQueue:
     @property
     def _in_use(self) -> bool:
         """Whether the queue has a consumer or a claim, or may have one on a primary that has replaced this pod."""
-        dispatcher = self.dispatcher
-        return bool(len(dispatcher.consumers) or self.claim.owner) or not dispatcher.may_deliver(self.core.wake)
+        return bool(len(self.dispatcher.consumers) or self.claim.owner) or not self.core.leads(self.core.wake)
 
     def _unused_for(self) -> float:
         """Return the seconds by which the queue's idle time exceeds `expires_ms`; negative if it does not."""

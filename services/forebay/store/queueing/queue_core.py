@@ -48,6 +48,7 @@ class QueueCore:
         on_wake: Callable[[], None],
         deliveries: TransferBudget,
         on_growth: Callable[[int], None],
+        leads: Callable[[Callable[[], None]], bool],
     ) -> None:
         self.spec = spec
         self.backing = backing
@@ -58,6 +59,11 @@ class QueueCore:
         self.wake = on_wake
         self.deliveries = deliveries
         self.grew = on_growth
+        self.leads = leads
+        """Returns whether this pod is certainly still the primary, and otherwise calls its argument once it is.
+
+        Until then, the queue must not deliver a message, let one expire, or expire itself.
+        """
         self.waiting: list[CommitWaiter] = []
         """The objects to notify when the queue's next commit has completed, such as pending publisher confirms."""
         self.waiting_lazily: list[CommitWaiter] = []

@@ -10,6 +10,7 @@
 """
 
 import asyncio
+import sys
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import replace
@@ -32,6 +33,7 @@ from forebay.store.backing.run import Run
 from forebay.store.errors import UnknownDeliveryError
 from forebay.store.queueing import prequeue, queue_status
 from forebay.store.queueing.commit.group_committer import GroupCommitter
+from forebay.store.queueing.dead_letters import failed_jobs
 from forebay.store.queueing.dead_letters.resending import Resend
 from forebay.store.queueing.delivery import ordering_keys
 from forebay.store.queueing.delivery.consumers import Consumer, Settlement
@@ -43,7 +45,7 @@ from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import REFUSED, PendingConfirm
 from forebay.store.queueing.selection import deletion
-from forebay.store.queueing.selection.matching import Matcher
+from forebay.store.queueing.selection.matching import Matcher, Visibility
 from forebay.store.queueing.selection.search import Search
 from forebay.store.queueing.selection.trace import Trace
 from forebay.store.queueing.shedding import SourceOf
@@ -109,6 +111,8 @@ class QueueProcess:
         self.spec = spec
         self.live: LiveQueue | None = None
         """The running queue, or None while it is not running."""
+        self.failed: QueueProcess | None = None
+        """The internal queue with this queue's failed jobs, or None if it has never had one."""
         self.counters = queue_status.QueueCounters()
         self.missing = 0
         """Number of messages whose bodies were found to be missing when the Store started.
@@ -294,6 +298,9 @@ class QueueProcess:
         """Apply new settings. A rename disconnects the consumers."""
         if spec.name != self.spec.name:
             self._dismiss_consumers()
+            if self.failed:
+                with suppress(UnavailableError):  # It restarts with the new name.
+                    self.failed.change(failed_jobs.keeper_spec(spec))
         self.spec = spec
         if self.live:
             with self.running() as live:
@@ -478,17 +485,17 @@ class QueueProcess:
             await live.committed(removals_only=True)
             return removed
 
-    async def find(self, request: pb.FindRequest, count: int) -> pb.FindResponse:
+    async def find(self, request: pb.FindRequest, count: int, is_visible: Visibility = None) -> pb.FindResponse:
         """Search a part of the queue, and return up to `count` matching messages without removing them."""
-        matcher = Matcher(request.selector)
+        matcher = Matcher(request.selector, is_visible)
         with self._call() as live:
             return await Search(live.core.backing, self.browse, matcher, request.position, request.ends).find(count)
 
     async def delete_messages(
-        self, request: pb.DeleteMessagesRequest, on_deleted: deletion.OnDeleted
+        self, request: pb.DeleteMessagesRequest, on_deleted: deletion.OnDeleted, is_visible: Visibility = None
     ) -> pb.DeleteMessagesResponse:
         """Delete or count the matching messages in a part of the queue; the deletion is durable on return."""
-        matcher = deletion.checked_matcher(request)
+        matcher = deletion.checked_matcher(request, is_visible)
         with self._call() as live:
             live.claim.check_unclaimed()
             search = Search(live.core.backing, self.browse, matcher, request.position, request.ends)
@@ -496,6 +503,29 @@ class QueueProcess:
             if not request.dry_run:
                 await live.committed(removals_only=True)
             return response
+
+    async def replay_failed(self, request: pb.ReplayFailedRequest, send: Resend) -> pb.ReplayFailedResponse:
+        """Move the matching ones among a part of the failed jobs back into this queue, with `send`.
+
+        The move is durable on return. The caller must not be cancelled.
+        """
+        matcher, response = Matcher(request.selector), pb.ReplayFailedResponse()
+        if not (keeper := self.failed):
+            return response
+        limit = request.count or sys.maxsize
+        with self._call(), keeper._call() as live:
+            search = Search(live.core.backing, keeper.browse, matcher, request.position, request.ends)
+            async for page in search.pages():
+                if forwarded := await live.replay(page[: limit - response.replayed], send):
+                    response.replayed += len(forwarded.leaving())
+                    response.refusal = forwarded.problem
+                if response.refusal or response.replayed == limit:
+                    break
+            else:
+                response.next = search.next
+            response.ends[:] = search.ends
+            await live.committed(removals_only=True)
+        return response
 
     @contextmanager
     def tracing(self, trace: Trace) -> Iterator[None]:
@@ -630,12 +660,13 @@ class QueueProcess:
             return removed
 
     def inspect(self) -> StoredQueue:
-        """Return the number and size of the queue's ready and unacknowledged messages.
+        """Return the number and size of the queue's ready and unacknowledged messages, and of its failed jobs.
 
         The result also says whether a reader has the sole right to consume the queue.
         """
         with self.running() as live:
-            return StoredQueue.of([live.core.backing], self.spec.max_priority)
+            stored = StoredQueue.of([live.core.backing], self.spec.max_priority)
+        return stored.including(self.failed.inspect()) if self.failed else stored
 
     @contextmanager
     def _call(self) -> Iterator[LiveQueue]:
@@ -761,8 +792,11 @@ class QueueProcess:
             policy=spec.policy,
             operator_policy=spec.operator_policy,
             paused=spec.pause,
+            rules=pb.QUEUE_RULES_RABBITMQ if spec.has_rabbitmq_rules else pb.QUEUE_RULES_FOREBAY,
             counters=self.counters.to_proto(),
         )
+        if self.failed:
+            queue_status.add_failed_jobs(status, self.failed.status())
         damage = QueueDamage() if self.backing is None else get_damage(self.backing)
         status.counters.lost = max(self.counters.lost + damage.messages, self.missing)
         status.counters.index_damage += damage.index_parts

@@ -47,6 +47,14 @@ def fill_head_time(status: pb.QueueStatus, head: Run | None) -> None:
         status.head_time.FromMilliseconds(pb.Message.FromString(head.contents[0]).taken_ms)
 
 
+def add_failed_jobs(status: pb.QueueStatus, keeper: pb.QueueStatus) -> None:
+    """Add the status of the internal queue that keeps a queue's failed jobs to that queue's `status`."""
+    status.failed, status.failed_bytes = keeper.messages, keeper.message_bytes
+    status.counters.expired += keeper.counters.expired
+    status.counters.purged += keeper.counters.purged
+    status.counters.failed_dropped = keeper.counters.dropped
+
+
 def level_stats_to_proto(stats: LevelStats) -> pb.QueueInsides:
     """Convert the state of one priority level to the API message."""
     return pb.QueueInsides(
@@ -83,6 +91,7 @@ def consumer_to_proto(consumer: Consumer, backing: BackingQueue, busy_seconds: f
         connection=consumer.connection,
         acked=consumer.outstanding.next - 1 if consumer.no_ack else consumer.acked,
         failed=consumer.failed,
+        seconds_per_message=consumer.recent_count and (consumer.recent_seconds + busy_seconds) / consumer.recent_count,
     )
     if consumer.outstanding.count:
         oldest = consumer.outstanding.spans[0]._replace(count=1)

@@ -57,6 +57,7 @@ class Shedder:
                 self._discard(runs)
             else:
                 await backing.warm_victims()
+        self._core.grew(0)  # The next measurement must see the new size, or it would drop as much again.
 
     async def shed(self, size: Callable[[], int], source_of: SourceOf) -> None:
         """Free disk space by dropping about `size()` bytes of messages.

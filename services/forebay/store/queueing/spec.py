@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Any, Literal
 
+from forebay.common.qualified_names import split
 from forebay.store.backing.level_order import LevelOrder
 from forebay.store.queueing.kinds import QueueRules, choose_rules
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
@@ -17,12 +18,12 @@ keeps the order for this many redeliveries, and then drops the message.
 """
 
 
-def default_overflow(stated: dict[str, Any], *, declared: bool) -> Overflow:
+def default_overflow(stated: dict[str, Any], *, rabbitmq: bool) -> Overflow:
     """Return what a full queue does if neither its own settings, `stated`, nor a policy has an overflow behavior.
 
-    It refuses messages, unless a client has declared it with a length limit, which means `drop-head` in RabbitMQ.
+    It refuses messages, unless it has RabbitMQ's rules and a length limit of its own, which means `drop-head` there.
     """
-    return "drop-head" if declared and ("max_length" in stated or "max_bytes" in stated) else "reject-publish"
+    return "drop-head" if rabbitmq and ("max_length" in stated or "max_bytes" in stated) else "reject-publish"
 
 
 @dataclass(frozen=True)
@@ -53,7 +54,7 @@ class QueueSpec:
     max_bytes: int | None = None
     """Maximum total size of the queue's messages, in bytes; None for no limit."""
     overflow: Overflow = "drop-head"
-    """The default is RabbitMQ's, for declared queues. `default_overflow` also covers StoreQueues and policies."""
+    """The default is RabbitMQ's. `default_overflow` also covers Forebay's rules and policies."""
     count_unacked: bool = False
     """Whether unacknowledged messages count toward the queue's length and size limits."""
     max_priority: int = 0
@@ -104,6 +105,8 @@ class QueueSpec:
     """
     sets_aside: bool = False
     """Whether this is an internal queue that stores the dead letters which no target queue accepted."""
+    holds_failed_jobs: bool = False
+    """Whether this is the internal queue that stores the failed jobs of one other queue."""
     stated: dict[str, Any] = field(default_factory=dict, hash=False)
     """The settings that the queue's declaration or StoreQueue gives explicitly, by `QueueSpec` attribute name.
 
@@ -112,6 +115,9 @@ class QueueSpec:
     """
     declared: bool = False
     """Whether a client has declared the queue. It is false for a StoreQueue and for the Store's own queues."""
+    has_forebay_rules: bool = False
+    """Whether a declared queue has the rules of a StoreQueue, rather than RabbitMQ's."""
+    auto_delete: bool = False
     keeps_former_rules: bool = False
     """Whether a client declared the queue before release 0.5.0.
 
@@ -134,11 +140,32 @@ class QueueSpec:
     It is 0 for any other queue.
     """
     rules: QueueRules = field(init=False, repr=False, compare=False)
-    """The behavior of the queue's kind, which follows from `declared`, `always_persistent` and `keeps_former_rules`."""
+    """The behavior of the queue's kind, which follows from the other attributes."""
 
     def __post_init__(self) -> None:
-        rules = choose_rules(declared=self.declared, quorum=self.always_persistent, former=self.keeps_former_rules)
+        rabbitmq, quorum = self.has_rabbitmq_rules, self.always_persistent
+        rules = choose_rules(rabbitmq=rabbitmq, quorum=quorum, former=self.keeps_former_rules)
         object.__setattr__(self, "rules", rules)
+
+    @property
+    def has_rabbitmq_rules(self) -> bool:
+        """Whether the queue behaves like one of RabbitMQ's."""
+        return self.declared and not self.has_forebay_rules
+
+    @property
+    def serves_protocol(self) -> bool:
+        """Whether the Store has created the queue for its own purposes.
+
+        Examples are the internal queues, and those for direct reply-to, MQTT shared subscriptions and refused MQTT
+        messages.
+        """
+        name = split(self.name)[1]
+        return self.internal or (self.declared and name.startswith("amq.") and not name.startswith("amq.gen-"))
+
+    @property
+    def keeps_failed_jobs(self) -> bool:
+        """Whether the queue itself keeps the messages that are rejected or reach the delivery limit."""
+        return self.durable and not (self.has_dead_letter_target or self.auto_delete or self.serves_protocol)
 
     @property
     def is_quorum(self) -> bool:
@@ -190,7 +217,7 @@ class QueueSpec:
 
     @property
     def sets_letters_aside(self) -> bool:
-        """Whether all of the queue's dead letters are set aside, because it is a StoreQueue without a target."""
+        """Whether the dead letters other than failed jobs are set aside: it has Forebay's rules, and no target."""
         return not (self.has_dead_letter_target or self.rules.drops_dead_ends)
 
     @property

@@ -3,6 +3,7 @@
 The kinds of data are dropped in this order:
 
 - Messages of deleted queues, which were kept only so that the deletion can be undone.
+- Failed jobs of queues with RabbitMQ's rules. All may go, so that they never stop an application's publishers.
 - Refused MQTT messages, which were never accepted for delivery.
 - Dead letters that no target queue accepted, which RabbitMQ would have dropped.
 - Undelivered messages of offline MQTT sessions, if `TrimOffline` allows it. They come last, because a device may
@@ -63,15 +64,15 @@ class _Kind(NamedTuple):
 class DiskRelief:
     """Drops expendable data in a fixed order when disk space is short.
 
-    The messages of deleted queues go first. Then follow refused MQTT messages, dead letters that no queue accepted, and
-    the undelivered messages of offline MQTT sessions.
-
     There is a separate task for each kind of data in each virtual host, so that a slow one does not delay the others.
     """
 
-    def __init__(self, undo: UndoSpace, clock: Clock, *, refused: Holder, set_aside: Holder, backlogs: Holder) -> None:
+    def __init__(
+        self, undo: UndoSpace, clock: Clock, *, failed: Holder, refused: Holder, set_aside: Holder, backlogs: Holder
+    ) -> None:
         self._undo = undo
         self._kinds = (
+            _Kind("failed jobs", failed, minimum=0, is_shared=False),
             _Kind("refused MQTT messages", refused, minimum=0.1, is_shared=True),
             _Kind("dead letters that are set aside", set_aside, minimum=0.1, is_shared=True),
             _Kind("offline MQTT backlogs", backlogs, minimum=0.25, is_shared=False),

@@ -15,25 +15,14 @@ from forebay.store.queueing.publishing.topology import Binding
 from forebay.store.queueing.spec import QueueSpec
 from support.common.ballast import FakeBallast, fill
 from support.store import rejecting_broker
-from support.store.hub import ACK, CONFIRMED, REQUEUE, RecordingConsumer, queue
-from support.store.rejecting_broker import idle, reject, set_aside, until
+from support.store.hub import ACK, REQUEUE, RecordingConsumer, queue
+from support.store.rejecting_broker import fail, failed_bodies, idle, reject, set_aside, until
 
 BODIES = [b"%d" % number for number in range(6)]
 FULL = {"max_length": 0, "overflow": "reject-publish"}
 RING = {"max_length": 100, "overflow": "drop-head"}
 
 core = rejecting_broker.core
-
-
-async def fail(core, *bodies, name="jobs", **fields):
-    """Publish jobs, and fail the first delivery of each."""
-    host, separator, local = name.rpartition("::")
-    assert await core.publish(local, *bodies, exchange=host + separator, **fields) == [CONFIRMED] * len(bodies)
-    consumer = RecordingConsumer(core.hub, name, credit=len(bodies))
-    for number in range(1, len(bodies) + 1):
-        await consumer.deliveries(number)
-        consumer.settle(number, disposition=REQUEUE)
-    consumer.close()
 
 
 async def kept(core, count, name=KEPT):
@@ -44,14 +33,14 @@ async def kept(core, count, name=KEPT):
     return await set_aside(core, name)
 
 
-@pytest.mark.quick("{}", "{'ordering_key': 'header:key'}", "{'durable': False}")
-@pytest.mark.parametrize(
-    "settings",
-    [{}, RING, {"dead_letter_strategy": "at-most-once"}, {"ordering_key": "header:key"}, {"durable": False}],
-    ids=str,
-)
-async def test_job_at_its_delivery_limit_is_set_aside(core, settings):
-    await core.apply(queue("jobs", delivery_limit=1, **settings))
+async def failed(core, count):
+    """Wait for this number of failed jobs, and return their bodies."""
+    await until(core, lambda: core.status("jobs").failed == count)
+    return await failed_bodies(core)
+
+
+async def test_job_at_the_delivery_limit_of_a_queue_that_is_not_durable_is_set_aside(core):
+    await core.apply(queue("jobs", delivery_limit=1, durable=False))
     await fail(core, *BODIES, transient=True)
     assert await kept(core, len(BODIES)) == BODIES
     assert not core.problems()
@@ -67,7 +56,7 @@ async def test_job_at_its_delivery_limit_is_set_aside(core, settings):
 
 async def test_job_counts_toward_its_own_virtual_host(core):
     core.broker.set_hosts(["shop"])
-    await core.apply(QueueSpec("shop::jobs", "jobs", delivery_limit=1))
+    await core.apply(QueueSpec("shop::jobs", "jobs", delivery_limit=1, durable=False))
     await fail(core, bytes(100_000), name="shop::jobs")
     await kept(core, 1, f"shop::{KEPT}")
     assert list(core.broker.set_aside.by_name) == [f"shop::{KEPT}"]
@@ -75,21 +64,15 @@ async def test_job_counts_toward_its_own_virtual_host(core):
     assert (sizes["/"], sizes["shop"] // 100_000) == (0, 1)
 
 
-async def test_declared_queue_deletes_a_job_at_its_delivery_limit(core):
-    await core.declare("jobs", {"x-delivery-limit": 0})
-    await fail(core, b"job")
-    await idle(core)
-    assert (await core.contents("jobs"), core.broker.set_aside.by_name) == ([], {})
-
-
-async def test_rejection_expiry_and_drop_head_still_delete(core):
+async def test_expiry_and_drop_head_delete(core):
     await core.apply(queue("jobs", delivery_limit=1, max_length=1, overflow="drop-head"))
-    await reject(core, b"rejected")
     await core.publish("jobs", b"pushed out", b"expired", ttl_ms=1000)
     await core.pass_time(2)
     await until(core, lambda: not core.status("jobs").messages)
     counters = core.status("jobs").counters
-    assert (counters.rejected, counters.dropped, counters.expired, core.broker.set_aside.by_name) == (1, 1, 1, {})
+    assert (counters.dropped, counters.expired) == (1, 1)
+    assert not core.status("jobs").failed
+    assert not core.broker.set_aside.by_name
 
 
 async def test_target_with_a_ttl_discards_the_jobs(core):
@@ -104,17 +87,17 @@ async def test_target_with_a_ttl_discards_the_jobs(core):
 @pytest.mark.quick("{}-missing")
 @pytest.mark.parametrize("targets", [[], [queue("dead", **FULL)]], ids=["missing", "full"])
 @pytest.mark.parametrize("settings", [{}, RING], ids=str)
-async def test_waiting_letters_are_set_aside_when_their_target_is_removed(core, targets, settings):
+async def test_waiting_letters_become_failed_jobs_when_their_target_is_removed(core, targets, settings):
     source = queue("jobs", dead_letter_address="dead", **settings)
     await core.apply(source, *targets)
     await reject(core, *BODIES)
     await until(core, lambda: core.status("jobs").dead_letter_problem)
     await core.apply(queue("jobs", **settings), *targets)
-    assert await kept(core, len(BODIES)) == BODIES
+    assert await failed(core, len(BODIES)) == BODIES
     assert not core.problems()
 
 
-async def test_rejected_letter_that_a_restart_finds_late_is_set_aside(core):
+async def test_rejected_letter_that_a_restart_finds_late_is_kept(core):
     """On a full disk, a queue may store that a job is a dead letter, but not where to look for it at a start."""
     await core.apply(queue("jobs", ordering_key="address"))
     await core.publish("jobs", b"job")
@@ -124,7 +107,7 @@ async def test_rejected_letter_that_a_restart_finds_late_is_set_aside(core):
     await live.committed()
     await core.restart(clean=False)
     RecordingConsumer(core.hub, "jobs")
-    assert await kept(core, 1) == [b"job"]
+    assert await failed(core, 1) == [b"job"]
 
 
 @pytest.mark.slow
@@ -173,7 +156,7 @@ async def test_job_outlasts_a_full_disk(core, exists):
     earlier = [b"creates the queue"] * exists
     for body in earlier:
         await fail(core, body)
-        await kept(core, 1)
+        await failed(core, 1)
     body = bytes(200_000)
     await core.publish("jobs", body)
     consumer = RecordingConsumer(core.hub, "jobs")
@@ -185,7 +168,7 @@ async def test_job_outlasts_a_full_disk(core, exists):
     await core.pass_time(30)
     core.disk.limit = 1 << 40
     await core.pass_time(30)
-    assert await kept(core, len(earlier) + 1) == [*earlier, body]
+    assert await failed(core, len(earlier) + 1) == [*earlier, body]
     assert await core.contents("jobs") == []
 
 
@@ -198,9 +181,9 @@ async def test_crash_leaves_a_job_in_exactly_one_queue(core):
     await core.hub.flush()
     core.disk.record()
     consumer.settle(1, disposition=REQUEUE)
-    await kept(core, 1)
-    uids = {name: core.session().inspect(name).spec.uid for name in ("jobs", KEPT)}
-    assert await core.disk.outcomes(b"job", **uids) == {("jobs",), (KEPT,)}
+    await failed(core, 1)
+    await core.session().replay_failed(pb.ReplayFailedRequest(queue="jobs"))
+    assert await core.disk.outcomes(b"job", jobs="uid-jobs", failed="uid-jobs.failed") == {("jobs",), ("failed",)}
 
 
 @pytest.mark.quick("shop::-amq.topic-dead")

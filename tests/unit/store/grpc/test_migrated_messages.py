@@ -21,6 +21,8 @@ QUEUE = "shop::work"
 DEATH = {"count": 2, "reason": "rejected", "queue": "work", "time": fields.Timestamp(9), "exchange": "jobs"}
 DEATH["routing-keys"] = ["mail"]
 
+CLASSIC = {"x-queue-type": "classic"}
+
 
 def message(headers=None, exchange="shop::gone", **texts):
     properties = Properties({name: fields.short_string(text) for name, text in texts.items()})
@@ -117,7 +119,7 @@ async def test_a_moved_message_becomes_due_before_its_idle_queue_expires(tmp_pat
 async def test_a_queue_that_drops_its_oldest_messages_refuses_moved_ones_instead(tmp_path, limit):
     async with SocketlessStore(tmp_path).running() as store:
         await store.call(
-            "DeclareQueue", queue=pb.QueueDeclaration(name="ring", durable=True, arguments=json.dumps(limit))
+            "DeclareQueue", queue=pb.QueueDeclaration(name="ring", durable=True, arguments=json.dumps(CLASSIC | limit))
         )
         moved = [pb.Message(exchange="", body=body) for body in (b"one", b"two", b"six")]
         request = pb.PublishRequest(migration=pb.Migration(queue="ring", messages=moved))
@@ -130,7 +132,7 @@ async def test_a_queue_that_drops_its_oldest_messages_refuses_moved_ones_instead
 @pytest.mark.parametrize("header_sizes", [(900, 900, 900, 0, 0, 0), (0, 0, 0, 900, 900, 900), (0, 900, 0, 900, 0, 900)])
 async def test_a_size_limit_takes_exactly_the_moved_bodies_that_fit_whatever_their_headers(tmp_path, header_sizes):
     async with SocketlessStore(tmp_path).running() as store:
-        arguments = json.dumps({"x-max-length-bytes": 3 * len(b"job")})
+        arguments = json.dumps(CLASSIC | {"x-max-length-bytes": 3 * len(b"job")})
         await store.call("DeclareQueue", queue=pb.QueueDeclaration(name="ring", durable=True, arguments=arguments))
         moved = [message({"note": "x" * size}, exchange="") for size in header_sizes]
         for batch in (moved, moved[3:], moved[3:]):
@@ -142,7 +144,7 @@ async def test_a_size_limit_takes_exactly_the_moved_bodies_that_fit_whatever_the
 
 
 async def test_moved_messages_fill_a_size_limit_by_their_bodies_and_none_is_dropped(tmp_path):
-    arguments = json.dumps({"x-max-length-bytes": 3 * len(b"job")})
+    arguments = json.dumps(CLASSIC | {"x-max-length-bytes": 3 * len(b"job")})
     async with SocketlessStore(tmp_path).running() as store:
         await store.call("DeclareQueue", queue=pb.QueueDeclaration(name="work", durable=True, arguments=arguments))
         for padding in 0, 200, 500:

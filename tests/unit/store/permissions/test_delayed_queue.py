@@ -1,4 +1,4 @@
-"""The errors for reading `amq.delayed` name the remedy that works."""
+"""All virtual hosts and users share `amq.delayed`, and each sees only its own part."""
 
 import pytest
 
@@ -6,17 +6,21 @@ from forebay.common.errors import NotFoundError, PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
 
 
-async def test_only_an_unrestricted_caller_in_the_default_host_reads_delayed_messages(store):
-    store.user("all", {"configure": ".*", "write": ".*", "read": ".*"})
-    store.user("some", {"read": "^orders$"})
+async def test_user_browses_the_delayed_messages_for_its_queues_and_cannot_purge_all(store):
+    async def browse(user):
+        return [each.message.body for each in (await store.call("Browse", user, queue="amq.delayed")).deliveries]
+
+    store.user("reader", {"read": "^orders$"})
+    store.user("neighbor", {"configure": ".*", "write": ".*", "read": "^other$"})
     store.add("StoreQueue", "orders")
     async with store.running():
-        with pytest.raises(NotFoundError, match="created for the first delayed message"):
-            await store.bodies("amq.delayed")
+        assert await store.bodies("amq.delayed") == []
         await store.send(pb.Message(address="orders", body=b"later", delay_ms=60_000))
-        for user in "all", "some":
-            with pytest.raises(PermissionDeniedError, match="call without a StoreUser's login, in the virtual host /"):
-                await store.call("Browse", user, queue="amq.delayed")
-        with pytest.raises(NotFoundError, match="read it in the virtual host /"):
-            await store.bodies("shop::amq.delayed")
+        assert await browse("reader") == [b"later"]
+        assert await browse("neighbor") == []
+        assert await store.bodies("shop::amq.delayed") == []
+        with pytest.raises(PermissionDeniedError, match="select the messages"):
+            await store.call("Purge", "reader", queue="amq.delayed")
+        with pytest.raises(NotFoundError, match="select messages"):
+            await store.call("Purge", queue="shop::amq.delayed")
         assert await store.bodies("amq.delayed") == [b"later"]

@@ -117,6 +117,7 @@ ROWS = [
     unary("Purge", JOBS, ["read jobs"]),
     unary("Browse", JOBS, ["read jobs"], changes=False),
     unary("Find", JOBS, ["read jobs"], changes=False),
+    unary("ReplayFailed", JOBS, ["read jobs"], changes=False),
     unary("DeleteMessages", JOBS | {"selector": {"positions": range(10)}}, ["read jobs"]),
     Row("Trace", trace, ["read jobs"], changes=False),
     unary("GetQueue", JOBS, ["read jobs"], changes=False),

@@ -38,6 +38,10 @@ def unbind(binding, **changes):
     return call("unbind", pb.Binding(**binding | changes))
 
 
+async def search(session):
+    session.searchable("jobs", failed=True)
+
+
 DEAD_LETTERS = {"x-dead-letter-exchange": "audit"}
 FORWARD = "configure new", "read new", "write audit"
 ROWS = [
@@ -49,6 +53,8 @@ ROWS = [
         ["read jobs"],
     ),
     Row("queue", call("queue", "jobs"), ["read jobs"], changes=False),
+    Row("replay_failed", call("replay_failed", pb.ReplayFailedRequest(queue="jobs")), ["read jobs"], changes=False),
+    Row("searchable", lambda store, user: search(store.session(user)), ["read jobs"], changes=False),
     Row("claimable", call("claimable", "jobs"), ["read jobs"], changes=False),
     Row("inspect", call("inspect", "jobs"), ["read jobs"], changes=False),
     Row("create_private_queue", call("create_private_queue", "new"), []),

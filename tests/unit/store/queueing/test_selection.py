@@ -294,7 +294,9 @@ async def test_trace_follows_a_message_to_its_dead_letter_even_when_it_is_paged_
 
 
 async def test_trace_shows_messages_that_are_refused_dropped_deleted_or_abandoned(queues):
-    await queues.open(jobs(**PLAIN, max_length=3, overflow="reject-publish", deduplication_window_ms=1000))
+    await queues.open(
+        jobs(**PLAIN, auto_delete=True, max_length=3, overflow="reject-publish", deduplication_window_ms=1000)
+    )
     with traced(queues, bodies=True) as trace:
         await send(queues, "a1 a2 a3 a4")
         await send(queues, "a1")

@@ -2,6 +2,7 @@
 
 import asyncio
 from array import array
+from random import Random
 
 import pytest
 
@@ -9,7 +10,7 @@ from forebay.msgstore import DiskFullError
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1 import store_pb2
 from forebay.store.backing.run import Run
-from forebay.store.queueing.dead_letters.set_aside import KEPT, SET_ASIDE
+from forebay.store.queueing.dead_letters.set_aside import SET_ASIDE
 from forebay.store.replication.mirror.replica import Replica
 from forebay.store.replication.primary import changes
 from forebay.store.replication.primary.followers import Followers
@@ -19,6 +20,7 @@ from support.common.fake_clock import FakeClock
 from support.store.hub import REJECT, REQUEUE, RecordingConsumer
 from support.store.moves import RecordingDisk
 from support.store.simulation.world import scenario, simulate
+from support.suite.cases import long_except
 
 BODY = b"x" * 1000
 CONTENT = store_pb2.Message(body=BODY).SerializeToString()
@@ -129,11 +131,11 @@ def test_letter_that_is_set_aside_outlasts_a_failover_once(monkeypatch, store_mo
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
-def test_job_at_its_delivery_limit_is_set_aside_once_although_the_primary_crashes(seed):
+def test_job_at_its_delivery_limit_is_kept_once_although_the_primary_crashes(seed):
     async def run(world):
         def kept():
-            queue = world.primary and world.primary.hub.router.internal.get(KEPT)
-            return queue.ready_messages if queue else 0
+            queue = world.primary and world.primary.hub.router.queues.get("work")
+            return queue.status().failed if queue else 0
 
         world.queues["work"] = {"bindings": ["work"], "deliveryLimit": 1}
         await world.start()
@@ -156,6 +158,41 @@ def test_job_at_its_delivery_limit_is_set_aside_once_although_the_primary_crashe
         assert (await world.contents("work"), kept()) == ([], 1)
         await world.check_replicas()
 
+    simulate(run, seed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", long_except([0, 1, 2], range(40), "further seeds"))
+def test_jobs_that_fail_and_are_replayed_stay_in_one_place_while_pods_crash(seed):
+    async def churn(node):
+        consumer = RecordingConsumer(node.hub, "work", credit=3)
+        await asyncio.sleep(0.05)
+        consumer.poll()
+        for delivery in consumer.received:
+            consumer.settle(delivery.number, disposition=random.choice([REJECT, REQUEUE]))
+        await asyncio.sleep(random.choice([0, 0.01, 0.1]))
+        consumer.close()
+        await node.hub.replay_failed(store_pb2.ReplayFailedRequest(queue="work", count=random.randint(1, 2)))
+
+    async def run(world):
+        world.queues["work"] = {"bindings": ["work"], "deliveryLimit": 1}
+        await world.start()
+        for size in (10, 5000) * 3:
+            assert await world.publish("work", size=size)
+        jobs = await world.contents("work")
+        for _ in range(6):
+            victim = random.choice([world.primary, *(node.process for node in world.nodes.values())])
+            victim.crash_in = random.randint(1, 8)
+            await world.on(world.primary, churn(world.primary))
+            await asyncio.sleep(20)
+            victim.crash_in = 0
+            await world.until(world.all_in_sync)
+        assert world.primary.hub.queue("work").failed, "no job has failed"
+        await world.on(world.primary, world.primary.hub.replay_failed(store_pb2.ReplayFailedRequest(queue="work")))
+        assert sorted(await world.contents("work")) == sorted(jobs)
+        await world.check_replicas()
+
+    random = Random(seed)
     simulate(run, seed)
 
 

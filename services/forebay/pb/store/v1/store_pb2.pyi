@@ -74,6 +74,12 @@ class QueueState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     QUEUE_STATE_RUNNING: _ClassVar[QueueState]
     QUEUE_STATE_CRASHED: _ClassVar[QueueState]
 
+class QueueRules(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    QUEUE_RULES_UNSPECIFIED: _ClassVar[QueueRules]
+    QUEUE_RULES_FOREBAY: _ClassVar[QueueRules]
+    QUEUE_RULES_RABBITMQ: _ClassVar[QueueRules]
+
 class LoadOutcome(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     LOAD_OUTCOME_UNSPECIFIED: _ClassVar[LoadOutcome]
@@ -124,6 +130,9 @@ QUEUE_STATE_UNSPECIFIED: QueueState
 QUEUE_STATE_RECOVERING: QueueState
 QUEUE_STATE_RUNNING: QueueState
 QUEUE_STATE_CRASHED: QueueState
+QUEUE_RULES_UNSPECIFIED: QueueRules
+QUEUE_RULES_FOREBAY: QueueRules
+QUEUE_RULES_RABBITMQ: QueueRules
 LOAD_OUTCOME_UNSPECIFIED: LoadOutcome
 LOAD_OUTCOME_LOADED: LoadOutcome
 LOAD_OUTCOME_LOADED_BEFORE: LoadOutcome
@@ -587,16 +596,18 @@ class GetResponse(_message.Message):
     def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., left: _Optional[int] = ...) -> None: ...
 
 class BrowseRequest(_message.Message):
-    __slots__ = ("queue", "position", "count", "summarize")
+    __slots__ = ("queue", "position", "count", "summarize", "failed")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     SUMMARIZE_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
     queue: str
     position: int
     count: int
     summarize: bool
-    def __init__(self, queue: _Optional[str] = ..., position: _Optional[int] = ..., count: _Optional[int] = ..., summarize: _Optional[bool] = ...) -> None: ...
+    failed: bool
+    def __init__(self, queue: _Optional[str] = ..., position: _Optional[int] = ..., count: _Optional[int] = ..., summarize: _Optional[bool] = ..., failed: _Optional[bool] = ...) -> None: ...
 
 class BrowseResponse(_message.Message):
     __slots__ = ("deliveries", "next", "groups")
@@ -609,7 +620,7 @@ class BrowseResponse(_message.Message):
     def __init__(self, deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., next: _Optional[int] = ..., groups: _Optional[_Iterable[_Union[ErrorGroup, _Mapping]]] = ...) -> None: ...
 
 class ErrorGroup(_message.Message):
-    __slots__ = ("queue", "reason", "error", "count", "position", "message_id", "consumer")
+    __slots__ = ("queue", "reason", "error", "count", "position", "message_id", "consumer", "failed")
     QUEUE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
@@ -617,6 +628,7 @@ class ErrorGroup(_message.Message):
     POSITION_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
     queue: str
     reason: DeathReason
     error: str
@@ -624,7 +636,8 @@ class ErrorGroup(_message.Message):
     position: int
     message_id: str
     consumer: str
-    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., error: _Optional[str] = ..., count: _Optional[int] = ..., position: _Optional[int] = ..., message_id: _Optional[str] = ..., consumer: _Optional[str] = ...) -> None: ...
+    failed: bool
+    def __init__(self, queue: _Optional[str] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., error: _Optional[str] = ..., count: _Optional[int] = ..., position: _Optional[int] = ..., message_id: _Optional[str] = ..., consumer: _Optional[str] = ..., failed: _Optional[bool] = ...) -> None: ...
 
 class PurgeRequest(_message.Message):
     __slots__ = ("queue",)
@@ -639,7 +652,7 @@ class PurgeResponse(_message.Message):
     def __init__(self, removed: _Optional[int] = ...) -> None: ...
 
 class Selector(_message.Message):
-    __slots__ = ("message_ids", "positions", "routing_key", "headers", "reason", "error")
+    __slots__ = ("message_ids", "positions", "routing_key", "headers", "reason", "error", "failed")
     class HeadersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -653,13 +666,15 @@ class Selector(_message.Message):
     HEADERS_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
     message_ids: _containers.RepeatedScalarFieldContainer[str]
     positions: _containers.RepeatedScalarFieldContainer[int]
     routing_key: str
     headers: _containers.ScalarMap[str, str]
     reason: DeathReason
     error: str
-    def __init__(self, message_ids: _Optional[_Iterable[str]] = ..., positions: _Optional[_Iterable[int]] = ..., routing_key: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., error: _Optional[str] = ...) -> None: ...
+    failed: bool
+    def __init__(self, message_ids: _Optional[_Iterable[str]] = ..., positions: _Optional[_Iterable[int]] = ..., routing_key: _Optional[str] = ..., headers: _Optional[_Mapping[str, str]] = ..., reason: _Optional[_Union[DeathReason, str]] = ..., error: _Optional[str] = ..., failed: _Optional[bool] = ...) -> None: ...
 
 class FindRequest(_message.Message):
     __slots__ = ("queue", "selector", "position", "count", "ends")
@@ -712,6 +727,32 @@ class DeleteMessagesResponse(_message.Message):
     next: int
     ends: _containers.RepeatedScalarFieldContainer[int]
     def __init__(self, deleted: _Optional[int] = ..., held: _Optional[int] = ..., next: _Optional[int] = ..., ends: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class ReplayFailedRequest(_message.Message):
+    __slots__ = ("queue", "selector", "position", "count", "ends")
+    QUEUE_FIELD_NUMBER: _ClassVar[int]
+    SELECTOR_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    ENDS_FIELD_NUMBER: _ClassVar[int]
+    queue: str
+    selector: Selector
+    position: int
+    count: int
+    ends: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, queue: _Optional[str] = ..., selector: _Optional[_Union[Selector, _Mapping]] = ..., position: _Optional[int] = ..., count: _Optional[int] = ..., ends: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class ReplayFailedResponse(_message.Message):
+    __slots__ = ("replayed", "refusal", "next", "ends")
+    REPLAYED_FIELD_NUMBER: _ClassVar[int]
+    REFUSAL_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    ENDS_FIELD_NUMBER: _ClassVar[int]
+    replayed: int
+    refusal: str
+    next: int
+    ends: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, replayed: _Optional[int] = ..., refusal: _Optional[str] = ..., next: _Optional[int] = ..., ends: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class TraceRequest(_message.Message):
     __slots__ = ("queue", "selector", "bodies")
@@ -960,7 +1001,7 @@ class BlockedKey(_message.Message):
     def __init__(self, key: _Optional[str] = ..., waiting: _Optional[int] = ..., seconds: _Optional[float] = ..., cause: _Optional[_Union[BlockedCause, str]] = ..., consumer: _Optional[str] = ..., position: _Optional[int] = ...) -> None: ...
 
 class QueueStatus(_message.Message):
-    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "blocked_key_seconds", "remembered_ids", "deduplication_problem", "paused", "oldest_time", "full")
+    __slots__ = ("name", "uid", "state", "reason", "ready", "unacked", "ready_bytes", "unacked_bytes", "consumers", "consumer_capacity", "head_time", "counters", "durable", "delayed", "dead_letters_pending", "dead_letter_problem", "claimed_by", "delivery_problem", "resource", "declaration", "internal", "always_persistent", "policy", "operator_policy", "settings", "stall", "arriving", "messages", "message_bytes", "waiting_for_key", "blocked_key_seconds", "remembered_ids", "deduplication_problem", "paused", "oldest_time", "full", "failed", "failed_bytes", "rules")
     NAME_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -997,6 +1038,9 @@ class QueueStatus(_message.Message):
     PAUSED_FIELD_NUMBER: _ClassVar[int]
     OLDEST_TIME_FIELD_NUMBER: _ClassVar[int]
     FULL_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    FAILED_BYTES_FIELD_NUMBER: _ClassVar[int]
+    RULES_FIELD_NUMBER: _ClassVar[int]
     name: str
     uid: str
     state: QueueState
@@ -1033,7 +1077,10 @@ class QueueStatus(_message.Message):
     paused: bool
     oldest_time: _timestamp_pb2.Timestamp
     full: str
-    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., blocked_key_seconds: _Optional[float] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ..., paused: _Optional[bool] = ..., oldest_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., full: _Optional[str] = ...) -> None: ...
+    failed: int
+    failed_bytes: int
+    rules: QueueRules
+    def __init__(self, name: _Optional[str] = ..., uid: _Optional[str] = ..., state: _Optional[_Union[QueueState, str]] = ..., reason: _Optional[str] = ..., ready: _Optional[int] = ..., unacked: _Optional[int] = ..., ready_bytes: _Optional[int] = ..., unacked_bytes: _Optional[int] = ..., consumers: _Optional[int] = ..., consumer_capacity: _Optional[float] = ..., head_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., counters: _Optional[_Union[QueueCounters, _Mapping]] = ..., durable: _Optional[bool] = ..., delayed: _Optional[int] = ..., dead_letters_pending: _Optional[int] = ..., dead_letter_problem: _Optional[str] = ..., claimed_by: _Optional[str] = ..., delivery_problem: _Optional[str] = ..., resource: _Optional[str] = ..., declaration: _Optional[_Union[QueueDeclaration, _Mapping]] = ..., internal: _Optional[bool] = ..., always_persistent: _Optional[bool] = ..., policy: _Optional[str] = ..., operator_policy: _Optional[str] = ..., settings: _Optional[_Iterable[_Union[EffectiveSetting, _Mapping]]] = ..., stall: _Optional[str] = ..., arriving: _Optional[int] = ..., messages: _Optional[int] = ..., message_bytes: _Optional[int] = ..., waiting_for_key: _Optional[int] = ..., blocked_key_seconds: _Optional[float] = ..., remembered_ids: _Optional[int] = ..., deduplication_problem: _Optional[str] = ..., paused: _Optional[bool] = ..., oldest_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., full: _Optional[str] = ..., failed: _Optional[int] = ..., failed_bytes: _Optional[int] = ..., rules: _Optional[_Union[QueueRules, str]] = ...) -> None: ...
 
 class EffectiveSetting(_message.Message):
     __slots__ = ("name", "value", "source")
@@ -1046,7 +1093,7 @@ class EffectiveSetting(_message.Message):
     def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ..., source: _Optional[str] = ...) -> None: ...
 
 class QueueCounters(_message.Message):
-    __slots__ = ("published", "delivered", "redelivered", "acked", "requeued", "rejected", "expired", "dropped", "refused", "delivery_limited", "duplicates", "dead_lettered", "purged", "dead_letters_dropped", "timed_out", "lost", "index_damage", "dead_letters_set_aside", "auto_acked", "polled")
+    __slots__ = ("published", "delivered", "redelivered", "acked", "requeued", "rejected", "expired", "dropped", "refused", "delivery_limited", "duplicates", "dead_lettered", "purged", "dead_letters_dropped", "timed_out", "lost", "index_damage", "dead_letters_set_aside", "auto_acked", "polled", "failed_dropped")
     PUBLISHED_FIELD_NUMBER: _ClassVar[int]
     DELIVERED_FIELD_NUMBER: _ClassVar[int]
     REDELIVERED_FIELD_NUMBER: _ClassVar[int]
@@ -1067,6 +1114,7 @@ class QueueCounters(_message.Message):
     DEAD_LETTERS_SET_ASIDE_FIELD_NUMBER: _ClassVar[int]
     AUTO_ACKED_FIELD_NUMBER: _ClassVar[int]
     POLLED_FIELD_NUMBER: _ClassVar[int]
+    FAILED_DROPPED_FIELD_NUMBER: _ClassVar[int]
     published: int
     delivered: int
     redelivered: int
@@ -1087,7 +1135,8 @@ class QueueCounters(_message.Message):
     dead_letters_set_aside: int
     auto_acked: int
     polled: int
-    def __init__(self, published: _Optional[int] = ..., delivered: _Optional[int] = ..., redelivered: _Optional[int] = ..., acked: _Optional[int] = ..., requeued: _Optional[int] = ..., rejected: _Optional[int] = ..., expired: _Optional[int] = ..., dropped: _Optional[int] = ..., refused: _Optional[int] = ..., delivery_limited: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., purged: _Optional[int] = ..., dead_letters_dropped: _Optional[int] = ..., timed_out: _Optional[int] = ..., lost: _Optional[int] = ..., index_damage: _Optional[int] = ..., dead_letters_set_aside: _Optional[int] = ..., auto_acked: _Optional[int] = ..., polled: _Optional[int] = ...) -> None: ...
+    failed_dropped: int
+    def __init__(self, published: _Optional[int] = ..., delivered: _Optional[int] = ..., redelivered: _Optional[int] = ..., acked: _Optional[int] = ..., requeued: _Optional[int] = ..., rejected: _Optional[int] = ..., expired: _Optional[int] = ..., dropped: _Optional[int] = ..., refused: _Optional[int] = ..., delivery_limited: _Optional[int] = ..., duplicates: _Optional[int] = ..., dead_lettered: _Optional[int] = ..., purged: _Optional[int] = ..., dead_letters_dropped: _Optional[int] = ..., timed_out: _Optional[int] = ..., lost: _Optional[int] = ..., index_damage: _Optional[int] = ..., dead_letters_set_aside: _Optional[int] = ..., auto_acked: _Optional[int] = ..., polled: _Optional[int] = ..., failed_dropped: _Optional[int] = ...) -> None: ...
 
 class QueueInsides(_message.Message):
     __slots__ = ("priority", "q1", "q2", "delta", "q3", "q4", "next_seq", "target_ram_count", "ram_count", "ram_bytes", "ingress_rate", "egress_rate", "ack_ingress_rate", "ack_egress_rate")
@@ -1122,7 +1171,7 @@ class QueueInsides(_message.Message):
     def __init__(self, priority: _Optional[int] = ..., q1: _Optional[int] = ..., q2: _Optional[int] = ..., delta: _Optional[int] = ..., q3: _Optional[int] = ..., q4: _Optional[int] = ..., next_seq: _Optional[int] = ..., target_ram_count: _Optional[int] = ..., ram_count: _Optional[int] = ..., ram_bytes: _Optional[int] = ..., ingress_rate: _Optional[float] = ..., egress_rate: _Optional[float] = ..., ack_ingress_rate: _Optional[float] = ..., ack_egress_rate: _Optional[float] = ...) -> None: ...
 
 class ConsumerStatus(_message.Message):
-    __slots__ = ("name", "peer", "unacked", "prefetch", "credit", "active", "exclusive", "priority", "no_ack", "lacks_credit", "connection", "acked", "failed", "oldest")
+    __slots__ = ("name", "peer", "unacked", "prefetch", "credit", "active", "exclusive", "priority", "no_ack", "lacks_credit", "connection", "acked", "failed", "oldest", "seconds_per_message")
     NAME_FIELD_NUMBER: _ClassVar[int]
     PEER_FIELD_NUMBER: _ClassVar[int]
     UNACKED_FIELD_NUMBER: _ClassVar[int]
@@ -1137,6 +1186,7 @@ class ConsumerStatus(_message.Message):
     ACKED_FIELD_NUMBER: _ClassVar[int]
     FAILED_FIELD_NUMBER: _ClassVar[int]
     OLDEST_FIELD_NUMBER: _ClassVar[int]
+    SECONDS_PER_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     name: str
     peer: str
     unacked: int
@@ -1151,7 +1201,8 @@ class ConsumerStatus(_message.Message):
     acked: int
     failed: int
     oldest: HeldDelivery
-    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., unacked: _Optional[int] = ..., prefetch: _Optional[int] = ..., credit: _Optional[int] = ..., active: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., priority: _Optional[int] = ..., no_ack: _Optional[bool] = ..., lacks_credit: _Optional[bool] = ..., connection: _Optional[str] = ..., acked: _Optional[int] = ..., failed: _Optional[int] = ..., oldest: _Optional[_Union[HeldDelivery, _Mapping]] = ...) -> None: ...
+    seconds_per_message: float
+    def __init__(self, name: _Optional[str] = ..., peer: _Optional[str] = ..., unacked: _Optional[int] = ..., prefetch: _Optional[int] = ..., credit: _Optional[int] = ..., active: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., priority: _Optional[int] = ..., no_ack: _Optional[bool] = ..., lacks_credit: _Optional[bool] = ..., connection: _Optional[str] = ..., acked: _Optional[int] = ..., failed: _Optional[int] = ..., oldest: _Optional[_Union[HeldDelivery, _Mapping]] = ..., seconds_per_message: _Optional[float] = ...) -> None: ...
 
 class HeldDelivery(_message.Message):
     __slots__ = ("position", "message_id", "seconds")
@@ -1238,18 +1289,22 @@ class Alarm(_message.Message):
     def __init__(self, kind: _Optional[str] = ..., message: _Optional[str] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., age: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class QueueDeclaration(_message.Message):
-    __slots__ = ("name", "durable", "auto_delete", "exclusive", "arguments")
+    __slots__ = ("name", "durable", "auto_delete", "exclusive", "arguments", "max_attempts", "rules")
     NAME_FIELD_NUMBER: _ClassVar[int]
     DURABLE_FIELD_NUMBER: _ClassVar[int]
     AUTO_DELETE_FIELD_NUMBER: _ClassVar[int]
     EXCLUSIVE_FIELD_NUMBER: _ClassVar[int]
     ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
+    MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    RULES_FIELD_NUMBER: _ClassVar[int]
     name: str
     durable: bool
     auto_delete: bool
     exclusive: bool
     arguments: str
-    def __init__(self, name: _Optional[str] = ..., durable: _Optional[bool] = ..., auto_delete: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., arguments: _Optional[str] = ...) -> None: ...
+    max_attempts: int
+    rules: QueueRules
+    def __init__(self, name: _Optional[str] = ..., durable: _Optional[bool] = ..., auto_delete: _Optional[bool] = ..., exclusive: _Optional[bool] = ..., arguments: _Optional[str] = ..., max_attempts: _Optional[int] = ..., rules: _Optional[_Union[QueueRules, str]] = ...) -> None: ...
 
 class DeclareQueueRequest(_message.Message):
     __slots__ = ("queue",)

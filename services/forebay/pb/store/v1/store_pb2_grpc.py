@@ -69,6 +69,11 @@ class StoreServiceStub:
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesRequest.SerializeToString,
                 response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesResponse.FromString,
                 _registered_method=True)
+        self.ReplayFailed = channel.unary_unary(
+                '/forebay.store.v1.StoreService/ReplayFailed',
+                request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ReplayFailedRequest.SerializeToString,
+                response_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.ReplayFailedResponse.FromString,
+                _registered_method=True)
         self.Trace = channel.unary_stream(
                 '/forebay.store.v1.StoreService/Trace',
                 request_serializer=forebay_dot_store_dot_v1_dot_store__pb2.TraceRequest.SerializeToString,
@@ -275,7 +280,7 @@ class StoreServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def Purge(self, request, context):
-        """Deletes all messages of a queue except unacknowledged ones.
+        """Deletes all messages of a queue except unacknowledged ones. Its failed jobs stay; see `Selector.failed`.
         Repeat: also deletes the messages that were published since. Deadline: a purge that has begun continues.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
@@ -295,6 +300,16 @@ class StoreServiceServicer:
         their delivery counts. One call searches a part of the queue.
         Repeat: safe with `ends`; otherwise it also deletes the matches that were published since.
         Deadline: a deletion that has begun continues.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ReplayFailed(self, request, context):
+        """Moves failed jobs back to the end of their queue, atomically and with fresh attempts. It needs only the right to read
+        the queue. One call searches a part of its failed jobs.
+        Repeat: safe with `ends`; otherwise it also replays the jobs that have failed since.
+        Deadline: a replay that has begun continues.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -572,6 +587,11 @@ def add_StoreServiceServicer_to_server(servicer, server):
                     servicer.DeleteMessages,
                     request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesRequest.FromString,
                     response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesResponse.SerializeToString,
+            ),
+            'ReplayFailed': grpc.unary_unary_rpc_method_handler(
+                    servicer.ReplayFailed,
+                    request_deserializer=forebay_dot_store_dot_v1_dot_store__pb2.ReplayFailedRequest.FromString,
+                    response_serializer=forebay_dot_store_dot_v1_dot_store__pb2.ReplayFailedResponse.SerializeToString,
             ),
             'Trace': grpc.unary_stream_rpc_method_handler(
                     servicer.Trace,
@@ -938,6 +958,33 @@ class StoreService:
             '/forebay.store.v1.StoreService/DeleteMessages',
             forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesRequest.SerializeToString,
             forebay_dot_store_dot_v1_dot_store__pb2.DeleteMessagesResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ReplayFailed(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.store.v1.StoreService/ReplayFailed',
+            forebay_dot_store_dot_v1_dot_store__pb2.ReplayFailedRequest.SerializeToString,
+            forebay_dot_store_dot_v1_dot_store__pb2.ReplayFailedResponse.FromString,
             options,
             channel_credentials,
             insecure,

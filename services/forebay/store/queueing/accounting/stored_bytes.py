@@ -13,7 +13,7 @@ from forebay.store.queueing.live_queue import LiveQueue
 class StoredBytes:
     """The total size of each virtual host's messages.
 
-    Internal queues count only if they hold dead letters that no target accepted.
+    Internal queues count only if they hold failed jobs, or dead letters that no target accepted.
     """
 
     def __init__(self) -> None:
@@ -29,7 +29,8 @@ class StoredBytes:
             if before := self._by_queue.pop(queue, None):
                 self._by_host[before[0]] -= before[1]
             spec = queue.core.spec
-            if not queue.ended and (spec.sets_aside or not spec.internal) and (size := size_of(queue)):
+            is_counted = spec.sets_aside or spec.holds_failed_jobs or not spec.internal
+            if is_counted and not queue.ended and (size := size_of(queue)):
                 host = split(spec.name)[0]
                 self._by_queue[queue] = host, size
                 self._by_host[host] += size

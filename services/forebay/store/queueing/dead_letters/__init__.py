@@ -22,5 +22,5 @@ uses it, the message is instead removed after the targets have confirmed it.
 
 The module `decision` has the rules, and `forwarder` applies them for the whole Store. For each queue, `publisher` sends
 the dead letters and removes them, and `waiting` keeps those that cannot be sent yet. Delayed messages are forwarded in
-the same way when their delay ends.
+the same way when their delay ends, and so are the jobs that fail in a queue without a target; see `failed_jobs`.
 """

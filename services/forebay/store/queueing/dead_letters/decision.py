@@ -7,13 +7,14 @@ from typing import Literal, NamedTuple
 from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.spec import QueueSpec
 
-LetterKind = Literal["held", "evicted", "refused", "resent"]
+LetterKind = Literal["held", "evicted", "refused", "resent", "failed"]
 """The reason why a batch of dead letters is being sent.
 
 - held: their queue has discarded the messages, for example because they were rejected or have expired.
 - evicted: they were waiting for a route, but must now leave because their queue has reached its length limit.
 - refused: a full queue has refused the messages, so their publisher still has them.
 - resent: they were in a queue of undeliverable dead letters, and an administrator is sending them again.
+- failed: they are failed jobs, which stay with their queue; see `failed_jobs`.
 """
 
 

@@ -22,6 +22,7 @@ from forebay.store.queueing.publishing import delayed_routes
 from forebay.store.queueing.publishing.batch_routing import Admitted, MessageRouter, Shares, fanouts
 from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.messages import Messages
+from forebay.store.queueing.publishing.publishers import REPLAY
 from forebay.store.queueing.publishing.topology import DELAYED, TOPIC_EXCHANGE
 from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
@@ -137,7 +138,10 @@ class _Offer:
 class LetterForwarder:
     """Publishes the dead letters of all queues of a Store. Methods never await, so each call is atomic."""
 
-    def __init__(self, router: MessageRouter, now_ms: Callable[[], int]) -> None:
+    def __init__(
+        self, router: MessageRouter, now_ms: Callable[[], int], keeper_of: Callable[[QueueSpec], QueueProcess]
+    ) -> None:
+        """Create the forwarder. `keeper_of` returns the queue for another's failed jobs, and starts it if necessary."""
         self.reconfiguring = True
         """Whether a configuration is being applied. Dead letters wait meanwhile, since they could miss a target."""
         self.loading = False
@@ -153,11 +157,16 @@ class LetterForwarder:
         """
         self._router = router
         self._now_ms = now_ms
+        self._keeper_of = keeper_of
 
     def forward(self, source: QueueSpec, letters: Sequence[pb.Message], kind: LetterKind) -> Forwarded:
         """Send a queue's dead letters to their targets, according to its dead-letter strategy."""
         router = self._router
         targets: Targets
+        if kind == "failed":
+            if self.reconfiguring or not (keeper := self._keeper_of(source)).ready.is_set():
+                return Forwarded([Outcome.WAIT_IN_LINE] * len(letters))
+            return self.move(keeper, letters)
         if kind == "evicted" or source.sets_letters_aside:
             strategy, targets = Strategy.ANY_TARGET, [()] * len(letters)
         elif source.delays:
@@ -169,6 +178,19 @@ class LetterForwarder:
         else:
             strategy, targets = Strategy.ALL_TARGETS, list(map(router.route, letters))
         return self._carry_out(source, kind, strategy, letters, targets)
+
+    def move(self, target: QueueProcess, messages: Sequence[pb.Message]) -> Forwarded:
+        """Put messages into one queue, without routing them. Those that it refuses wait, and none is dropped."""
+        batch = Messages.of(messages)
+        batch.publisher = REPLAY
+        incoming = IncomingBatch(batch, self._now_ms(), letters=True)
+        admission = target.admit(incoming, incoming.positions)
+        forwarded = Forwarded([Outcome.DELIVER] * len(messages), admission.reason)
+        for at in admission.refused:
+            forwarded.outcomes[at] = Outcome.WAIT_IN_LINE
+        self._router.enter(incoming, forwarded.confirm, [(target, admission)], [1] * len(messages))
+        forwarded.note_losses()
+        return forwarded
 
     def _has_fixed_route(self, source: QueueSpec, letter: pb.Message) -> bool:
         """Return whether `letter` has target queues, and every other dead letter of `source` has the same ones."""

@@ -11,9 +11,9 @@ from forebay.runtime.monitoring.throttled_log import LogRate, NoticeLog, Throttl
 from forebay.store.backing.run import Run, Span, spans_of, total
 from forebay.store.backing.run_queue import count_fitting
 from forebay.store.queueing.commit.moves import Move
-from forebay.store.queueing.dead_letters import deaths
+from forebay.store.queueing.dead_letters import deaths, failed_jobs
 from forebay.store.queueing.dead_letters.deaths import Reason
-from forebay.store.queueing.dead_letters.decision import STAYING, WAITING, Outcome
+from forebay.store.queueing.dead_letters.decision import STAYING, WAITING, LetterKind, Outcome
 from forebay.store.queueing.dead_letters.forwarded import Forward, Forwarded
 from forebay.store.queueing.dead_letters.parked import BATCH_BYTES, BATCH_MESSAGES, Cause, LetterBatch, Rejection
 from forebay.store.queueing.dead_letters.set_aside import NO_EXCHANGE
@@ -88,14 +88,19 @@ class DeadLetterPublisher:
             cause = Cause(reason, len(run), None)
             self._waiting.add_recovered(LetterBatch(span, cause) for span in _parts(run))
 
-    def discard(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
-        """Dead-letter messages that were taken from the queue, or delete them if it has no dead-letter target.
+    def discard(
+        self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None, *, by_amqp: bool = False
+    ) -> None:
+        """Dead-letter messages that were taken from the queue, keep them as failed jobs, or delete them.
 
-        There are two exceptions to the deletion. A StoreQueue sets aside a message at its delivery limit. Messages that
-        may already have been waiting to be dead-lettered are kept as dead letters, unless `reason` is a rejection.
+        `by_amqp` says that an AMQP client has rejected them. Messages that may already have been waiting for a target
+        are never deleted, unless `reason` is a rejection.
         """
         spec = self._core.spec
-        if not (spec.has_dead_letter_target or (reason == deaths.DELIVERY_LIMIT and spec.sets_letters_aside)):
+        is_kept = self._is_failure(reason) and not (by_amqp and spec.rules.drops_dead_ends)
+        # Only a StoreQueue that is not durable has no place of its own for them.
+        is_set_aside = reason == deaths.DELIVERY_LIMIT and spec.sets_letters_aside
+        if not (spec.has_dead_letter_target or is_kept or is_set_aside):
             runs, unwanted = self._rejections.split_waiting(runs) if reason != deaths.REJECTED else ((), runs)
             if unwanted:
                 if self._core.traces:
@@ -106,6 +111,16 @@ class DeadLetterPublisher:
             self.add(runs, reason, rejection)
         elif rejection:
             self._core.wait(rejection)
+
+    def _is_failure(self, reason: Reason) -> bool:
+        return reason in failed_jobs.REASONS and self._core.spec.keeps_failed_jobs
+
+    def _kind_of(self, batch: LetterBatch) -> LetterKind:
+        # A letter that a target was to get must not become a failed job that a full disk may drop.
+        is_protected = self._core.spec.rules.drops_dead_ends and self._rejections.may_have_waited(batch.span)
+        if self._is_failure(batch.cause.reason) and not is_protected:
+            return "failed"
+        return "evicted" if batch.evicted else "held"
 
     def add(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
         """Dead-letter messages that were taken from the queue. They are kept even if it has no dead-letter target."""
@@ -155,7 +170,9 @@ class DeadLetterPublisher:
         self._core.wake()
 
     async def purge(self) -> int:
-        """Remove the waiting dead letters and return their number."""
+        """Remove the waiting dead letters and return their number. Those about to become failed jobs stay."""
+        if self._core.spec.keeps_failed_jobs and not self.problem:
+            return 0
         return await self._waiting.purge(self._release)
 
     async def evict_unrouted(self, count: int, size_bytes: int) -> bool:
@@ -212,11 +229,14 @@ class DeadLetterPublisher:
         if not seqs:
             return
 
-        letters = self._letters([content for run in loaded for content in run.contents or ()], batch.cause.reason)
+        if (kind := self._kind_of(batch)) == "failed":
+            letters = self._failed_jobs(loaded, batch.cause.reason)
+        else:
+            letters = self._letters([content for run in loaded for content in run.contents or ()], batch.cause.reason)
         if self._core.errors.by_message:
             self._add_errors(letters, batch.span.level, seqs)
         with self._moves.all.open() as move:
-            forwarded = self._forward(self._core.spec, letters, "evicted" if batch.evicted else "held")
+            forwarded = self._forward(self._core.spec, letters, kind)
             leaving = {at: seqs[at] for at in forwarded.leaving()}
             if self._core.traces:
                 self._trace(batch, letters, leaving, forwarded)
@@ -273,6 +293,14 @@ class DeadLetterPublisher:
             for letter in letters:
                 letter.transient = False
         return letters
+
+    def _failed_jobs(self, runs: Sequence[Run], reason: Reason) -> list[pb.Message]:
+        name, now = self._core.spec.name, self._core.now_ms
+        return [
+            failed_jobs.as_failed(content, name, reason, expiry, now)
+            for run in runs
+            for content, expiry in zip(run.contents or (), run.expiries or bytes(len(run)), strict=True)
+        ]
 
     def _add_errors(self, letters: Sequence[pb.Message], level: int, seqs: Sequence[int]) -> None:
         for letter, seq in zip(letters, seqs, strict=True):
@@ -355,7 +383,7 @@ class DeadLetterPublisher:
 
     def _report_deleted(self, reason: Reason) -> None:
         spec = self._core.spec
-        has_failed = reason in (deaths.DELIVERY_LIMIT, deaths.REJECTED)
+        has_failed = reason in failed_jobs.REASONS
         # Clients give their private queues limits as a matter of course, and may create thousands.
         if has_failed or not (spec.temporary or spec.internal):
             self._deletion_logs[reason].warn(spec.name, queue=spec.name, remedy=KEEP_DELETED)

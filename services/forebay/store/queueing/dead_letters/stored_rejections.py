@@ -77,10 +77,11 @@ class StoredRejections:
         """Record on disk that these messages are waiting to be dead-lettered.
 
         After a restart, they are then not simply deleted if the queue has lost its dead-letter target. Nothing is
-        recorded for a non-durable queue or for the queue of delayed messages.
+        recorded unless the queue is durable and has such a target.
         """
         core = self._core
-        if core.spec.durable and not core.spec.delays and span.first + span.count > self._waiting.get(span.level, 0):
+        has_target = core.spec.durable and core.spec.dead_letter_exchange is not None
+        if has_target and span.first + span.count > self._waiting.get(span.level, 0):
             self._waiting[span.level] = span.first + span.count
             core.backing.mark(WAITING_MARK + bytes([span.level]), span.first + span.count)
             core.request_lazy_commit()
@@ -92,6 +93,10 @@ class StoredRejections:
         """
         marks = self._core.backing.marks().items()
         self._waiting = {name[-1]: bound for name, bound in marks if name[:-1] == WAITING_MARK}
+
+    def may_have_waited(self, span: Span) -> bool:
+        """Return whether any of these messages may have been waiting for a dead-letter target."""
+        return span.first < self._waiting.get(span.level, 0)
 
     def split_waiting(self, runs: Sequence[Run]) -> tuple[Sequence[Run], Sequence[Run]]:
         """Split messages in two: those that may have been waiting to be dead-lettered earlier, and the rest.

@@ -94,6 +94,7 @@ class Consumer:
         "has_late_handlers",
         "has_timed_out",
         "immediate",
+        "is_amqp",
         "is_batch_pending",
         "is_bounded",
         "job_report",
@@ -107,6 +108,8 @@ class Consumer:
         "prefetch",
         "priority",
         "receive_limit",
+        "recent_count",
+        "recent_seconds",
         "resuming",
         "send_now",
         "settled",
@@ -137,6 +140,7 @@ class Consumer:
         credit_bytes: int | None = None,
         shared: SharedPrefetch | None = None,
         whole_prefetch: bool = False,
+        is_amqp: bool = False,
     ) -> None:
         """Create the state of a new consumer.
 
@@ -232,6 +236,9 @@ class Consumer:
         self.uncertain_below: Sequence[int] = ()
         """For each priority level, the sequence number below which delivery counts may have been lost in a crash."""
         self.acked = self.failed = 0  # Numbers of the deliveries that it has settled.
+        self.recent_count = self.recent_seconds = 0.0
+        """The deliveries that it has settled lately, and the time for which it has held any meanwhile."""
+        self.is_amqp = is_amqp
         self.left = False
         self.failure: ServiceError | None = None
 

@@ -8,8 +8,8 @@ When a consumer disconnects, this module decides which of its unsettled deliveri
   Later deliveries, and a batch that was not sent yet, have not.
 - Without `last_seen`, a delivery has failed if it was the only one. If there were several, and the queue has a delivery
   limit, none has, and `isolation.py` finds the cause. Otherwise the oldest has failed. That also applies to clients
-  that poll, and to AMQP consumers that close in order or consume a declared queue. The delivery of a worker that has
-  reported a late job is never the only one, because that job's handler may still run.
+  that poll, and to AMQP consumers that close in order or consume a queue with RabbitMQ's rules. The delivery of a
+  worker that has reported a late job is never the only one, because that job's handler may still run.
 - The oldest delivery has not failed if some message exceeded the client's receive limit. That message broke the stream,
   and is skipped instead. Nor has it failed if the consumer was still working on messages from an earlier stream,
   because that attempt has already been counted.
@@ -80,6 +80,9 @@ messages.
 """
 REPORT_SECONDS = 5.0
 """Seconds beyond the `ackTimeout` in which a worker that ends late jobs itself must report that."""
+DOUBT_POLL_SECONDS = 0.05
+RECENT_MESSAGES = 20
+"""Number of settlements after which the earlier ones count half in a consumer's time per message."""
 JOB_TIMED_OUT = "the job exceeded ackTimeout"
 WORKER_ENDED = "the worker ended or lost its connection during the job"
 _UNNUMBERED = 1 << 62
@@ -334,7 +337,7 @@ class DeliveryDispatcher:
             self.check_unordered(ordering_keys.NO_ACK)
         self.consumers.add(consumer)
         self._has_dismissed_last = False
-        consumer.can_run_alone |= not self._core.spec.declared
+        consumer.can_run_alone |= not self._core.spec.has_rabbitmq_rules
         consumer.can_run_alone &= not (consumer.no_ack or consumer.forwarding)
         consumer.uncertain_below = self._uncertain_below
         self.consumers.expect(consumer, self._core.clock.monotonic())
@@ -622,11 +625,7 @@ class DeliveryDispatcher:
 
         If it is not sure, deliveries resume automatically once it is.
         """
-        return not self._followers or self._followers.leads(self._resume)
-
-    def may_deliver(self, resume: Callable[[], None]) -> bool:
-        """Return whether this pod is certainly still the primary. If not, call `resume` once that is certain again."""
-        return not self._followers or self._followers.leads(resume)
+        return self._core.leads(self._resume)
 
     def pass_through(self, arrivals: Arrivals, size_bytes: int) -> bool:
         """Try to send new transient messages straight to a consumer, without enqueuing them.
@@ -663,9 +662,8 @@ class DeliveryDispatcher:
         await self._end_pause()
         has_unowned = bool(self.reservations.unowned.held)  # The waiting workers will not take those.
         while not (holder.batch or holder.left) and self._has_spare(ignores_demand=has_unowned):
-            leading = asyncio.Event()
-            if self._followers and not self._followers.leads(leading.set):
-                await leading.wait()
+            if not self.leads:
+                await core.clock.sleep(DOUBT_POLL_SECONDS)  # Polling also notices that the client has left.
             elif not self._deliver(holder, 1):
                 await core.backing.warm()
                 await self._end_pause()
@@ -795,7 +793,7 @@ class DeliveryDispatcher:
         A replaced primary must keep its messages, because its successor may need them for a repair. A primary that is
         only in doubt wakes the queue once it leads again.
         """
-        return not self._core.defers_expiry and self.may_deliver(self._core.wake)
+        return not self._core.defers_expiry and self._core.leads(self._core.wake)
 
     def expire(self) -> None:
         """Dead-letter or remove the expired messages whose metadata is in memory."""
@@ -825,10 +823,9 @@ class DeliveryDispatcher:
         """
         core = self._core
         spans = consumer.outstanding.take(numbers.start, len(numbers))
-        if not consumer.outstanding.count:
-            self._oldest.pop(consumer, None)
-        elif numbers.start < consumer.outstanding.oldest:
-            self._restart_timeout(consumer)
+        consumer.recent_count += len(numbers)
+        if numbers.start < consumer.outstanding.oldest:
+            self._end_oldest(consumer)
         if self._keys:
             self._keys.note_settlement(consumer, numbers)
         self.consumers.refresh(consumer)
@@ -842,7 +839,7 @@ class DeliveryDispatcher:
         waiter = SettlementWaiter(consumer, numbers) if consumer.awaits_commits else None
         if disposition == pb.DISPOSITION_REJECT:
             core.counters.rejected += len(numbers)
-            self._dead_letters.discard(core.backing.held(spans), deaths.REJECTED, waiter)
+            self._dead_letters.discard(core.backing.held(spans), deaths.REJECTED, waiter, by_amqp=consumer.is_amqp)
         elif disposition == pb.DISPOSITION_RELEASE or (disposition == RETURN and core.spec.delivery_limit == 1):
             self.redelivery.unseen(spans)
             self._report(waiter)
@@ -876,6 +873,17 @@ class DeliveryDispatcher:
         """Return for how long a consumer's oldest unsettled delivery has been its oldest, or 0 if it has none."""
         now = self._core.clock.monotonic()
         return now - self._oldest.get(consumer, now)
+
+    def _end_oldest(self, consumer: Consumer) -> None:
+        """Note that a consumer has settled its oldest delivery, which starts the timeout of the next."""
+        now = self._core.clock.monotonic()
+        consumer.recent_seconds += now - self._oldest.pop(consumer, now)
+        if consumer.recent_count > RECENT_MESSAGES:
+            consumer.recent_count /= 2
+            consumer.recent_seconds /= 2
+        if consumer.outstanding.count:
+            self._oldest[consumer] = now
+            consumer.was_held_up = False
 
     def _restart_timeout(self, consumer: Consumer) -> None:
         self._oldest[consumer] = self._core.clock.monotonic()

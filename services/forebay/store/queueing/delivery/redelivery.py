@@ -117,6 +117,7 @@ class Redelivery:
 
         It is a heap of (due time, sequence range, bytes).
         """
+        self._heaps = self._schedule, self._backing_off, self._yielding, self._postponed
         self.stored: StoredDelays | None = None
 
     @property
@@ -381,8 +382,7 @@ class Redelivery:
 
         They wait for a delay to end or for an empty consumer, or were too large for a consumer.
         """
-        heaps = self._schedule, self._backing_off, self._yielding, self._postponed
-        scheduled = [span for heap in heaps for _, span, _ in heap]
+        scheduled = [span for heap in self._heaps for _, span, _ in heap]
         return [*scheduled, *self.oversized.sizes, *(span for span, _, _ in self.isolation.waiting.values())]
 
     def withdraw(self, chosen: ChosenMessages) -> None:
@@ -391,7 +391,7 @@ class Redelivery:
         def size_of(span: Span) -> int:
             return sum(run.size_bytes for run in self._core.backing.held([span]))
 
-        for heap in (self._schedule, self._backing_off, self._yielding, self._postponed):
+        for heap in self._heaps:
             if taken := [part for _, span, _ in heap if chosen.overlaps(span) for part in chosen.within(span)]:
                 heap[:] = list(chosen.without(heap, size_of))
                 heapq.heapify(heap)

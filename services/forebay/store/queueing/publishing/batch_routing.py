@@ -296,7 +296,7 @@ class MessageRouter:
                 overdue=admission.overdue,
                 always_persistent=1 in incoming.transients and _stores_transients(queue),
                 delays=spec.delays,
-                expires=not spec.internal,
+                expires=spec.holds_failed_jobs or not spec.internal,
             )
             if spec.delays:
                 self.delayed_bytes.add(incoming.contents[at] for at in admission.kept)

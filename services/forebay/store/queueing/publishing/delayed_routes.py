@@ -51,6 +51,14 @@ def release(topology: Topology, message: pb.Message) -> tuple[str, ...] | None:
     return targets
 
 
+def destinations(topology: Topology, message: pb.Message) -> tuple[str, ...]:
+    """Return the queues that a delayed message would reach if it were due now."""
+    if message.HasField("held"):
+        return _targets(topology, message)
+    origin = message.exchange if message.HasField("exchange") else None
+    return topology.trace(origin, message.address, message, delay=False, copies=copies_of(message)).queues
+
+
 def _targets(topology: Topology, message: pb.Message) -> tuple[str, ...]:
     copies = copies_of(message)
     traces = (

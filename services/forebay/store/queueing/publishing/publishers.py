@@ -23,7 +23,7 @@ class PublisherRules(NamedTuple):
     Such a message is unroutable, transient, or only passed on to MQTT subscribers.
     """
     keeps_refused: bool = False
-    """Whether the publisher's source broker keeps a refused message and sends it again.
+    """Whether the source of the messages, such as another broker, keeps those that are refused.
 
     If so, the Store does not dead-letter refused messages, and a full queue refuses them even with `drop-head`.
     """
@@ -42,6 +42,8 @@ Those servers pause their clients while a virtual host is full, so the messages 
 """
 STORE = ADAPTER
 """Rules for the messages that the Store itself publishes: dead letters, and records in its internal queues."""
+REPLAY = STORE._replace(keeps_refused=True, is_deduplicated_by_id=False)
+"""Rules for the messages that move between a queue and its failed jobs."""
 MIGRATION = ADAPTER._replace(refused_if_host_full=True, keeps_refused=True, is_deduplicated_by_id=False)
 """Rules for messages that are migrated from another broker.
 

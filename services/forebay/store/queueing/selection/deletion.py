@@ -18,7 +18,7 @@ from forebay.store.backing.run import Span, spans_of
 from forebay.store.backing.variable_queue import VariableQueue
 from forebay.store.queueing.delivery.chosen_messages import ChosenMessages
 from forebay.store.queueing.live_queue import LiveQueue
-from forebay.store.queueing.selection.matching import Matcher, check_length
+from forebay.store.queueing.selection.matching import Matcher, Visibility, check_length
 from forebay.store.queueing.selection.search import PAGE_MESSAGES, Search
 from forebay.store.queueing.selection.trace import Action
 
@@ -31,9 +31,9 @@ _SEQ_MASK = (1 << RANK) - 1
 OnDeleted = Callable[[Iterable[pb.Message]], None]
 
 
-def checked_matcher(request: pb.DeleteMessagesRequest) -> Matcher:
+def checked_matcher(request: pb.DeleteMessagesRequest, is_visible: Visibility = None) -> Matcher:
     """Return the matcher of a request. Raises `InvalidArgumentError` if the request is invalid."""
-    matcher = Matcher(request.selector)
+    matcher = Matcher(request.selector, is_visible)
     if matcher.is_empty:
         raise invalid_field("selector", "is empty: select the messages, or call Purge to delete all")
     check_length("taken_ms", request.taken_ms)

@@ -1,6 +1,6 @@
 """Checks a selector, and decides which messages it matches. No I/O."""
 
-from collections.abc import Sized
+from collections.abc import Callable, Sized
 
 from google.protobuf.unknown_fields import UnknownFieldSet
 
@@ -11,11 +11,14 @@ from forebay.protocols.store.failures import reported_death
 MAX_VALUES = 1000
 """Maximum number of values in a repeated field of a selector."""
 
+Visibility = Callable[[pb.Message], bool] | None
+"""A function that tells which messages of a shared queue belong to the caller, or None if all do."""
+
 
 class Matcher:
     """A selector that has been checked. Raises `InvalidArgumentError` if it is invalid."""
 
-    def __init__(self, selector: pb.Selector) -> None:
+    def __init__(self, selector: pb.Selector, is_visible: Visibility = None) -> None:
         if len(UnknownFieldSet(selector)):  # Ignoring a condition would select too much.
             raise invalid_field("selector", "has a field that this Store does not know: omit it, or upgrade the Store")
         for name in ("message_ids", "positions", "headers"):
@@ -32,12 +35,15 @@ class Matcher:
         self._headers = dict(selector.headers).items()
         self._reason = selector.reason
         self._error = selector.error
+        self._is_visible = is_visible
 
     def matches(self, position: int | None, message: pb.Message, error: str = "", reason: int = 0) -> bool:
         """Return whether a message is selected. `error` and `reason` take precedence over its dead-letter history."""
         if (self.positions and position not in self.positions) or (self._ids and message.message_id not in self._ids):
             return False
         if self._headers and any(message.headers.get(name) != value for name, value in self._headers):
+            return False
+        if self._is_visible and not self._is_visible(message):
             return False
         if self._key is None and not (self._reason or self._error):
             return True
