@@ -10,7 +10,7 @@ def handle(job: Delivery) -> None:
     try:
         invoice = json.loads(job.body)
     except ValueError:
-        job.reject()  # A retry cannot help, so dead-letter it at once.
+        job.reject(error="not JSON")  # A retry cannot help.
         return
     print("billed", invoice["customer"], flush=True)  # An exception requeues the job.
 

@@ -69,7 +69,7 @@ def process(spill: Spill, kind: str, uid: str, settings: Settings) -> ContainerS
     return ContainerSpec(
         name=ROLE,
         image=settings.image.name,
-        command=("forebay", "spill", "purge", kind.lower(), uid, *url),
+        command=("forebay", "spill", "purge", kind.lower(), uid, "--yes", *url),
         volumes=volumes,
         resources=with_cpu_limit(RESOURCES, settings),
     )

@@ -21,7 +21,7 @@ CLEANUP_SECONDS = 2.0
 """Seconds that a command gets to clean up after Ctrl-C or SIGTERM, e.g. to send its acknowledgements."""
 
 
-def run_call(command: Coroutine[Any, Any, None]) -> None:
+def run_call[T](command: Coroutine[Any, Any, T]) -> T:
     """Run a client command to completion, logging only warnings and errors.
 
     It exits soon after Ctrl-C or SIGTERM, also if the service does not answer or nobody reads the output.
@@ -31,17 +31,16 @@ def run_call(command: Coroutine[Any, Any, None]) -> None:
     except SettingsError:
         command.close()  # Otherwise Python warns that it was never awaited.
         raise
-    run_loop(_terminable(command), CLEANUP_SECONDS)
+    return run_loop(_terminable(command), CLEANUP_SECONDS)
 
 
-async def _terminable(command: Coroutine[Any, Any, None]) -> None:
+async def _terminable[T](command: Coroutine[Any, Any, T]) -> T:
     """Run a command so that SIGTERM first cancels it, as Ctrl-C does, and only then terminates the process."""
     previous = signal.getsignal(signal.SIGTERM)
     is_fatal = previous is signal.SIG_DFL or os.getpid() == 1
     task = asyncio.current_task()
     if not is_fatal or task is None or threading.current_thread() is not threading.main_thread():
-        await command
-        return
+        return await command
     is_terminated = False
 
     def terminate(number: int, frame: FrameType | None) -> None:
@@ -53,7 +52,7 @@ async def _terminable(command: Coroutine[Any, Any, None]) -> None:
 
     signal.signal(signal.SIGTERM, terminate)
     try:
-        await command
+        return await command
     finally:
         if signal.getsignal(signal.SIGTERM) is terminate:  # A command may have a handler of its own.
             signal.signal(signal.SIGTERM, previous)
@@ -69,19 +68,18 @@ def _exit_after(seconds: float, signal_number: int) -> None:
     deadline.start()
 
 
-def run_loop(command: Coroutine[Any, Any, None], cleanup_seconds: float | None = None) -> None:
+def run_loop[T](command: Coroutine[Any, Any, T], cleanup_seconds: float | None = None) -> T:
     """Run a command's coroutine in a new event loop, and cancel it on Ctrl-C.
 
     If `cleanup_seconds` is given, the process exits at most that long after Ctrl-C.
     """
-    uvloop.run(_interruptible(command, cleanup_seconds))
+    return uvloop.run(_interruptible(command, cleanup_seconds))
 
 
-async def _interruptible(command: Coroutine[Any, Any, None], cleanup_seconds: float | None) -> None:
+async def _interruptible[T](command: Coroutine[Any, Any, T], cleanup_seconds: float | None) -> T:
     original = signal.getsignal(signal.SIGINT)  # asyncio's handler
     if not callable(original) or threading.current_thread() is not threading.main_thread():
-        await command
-        return
+        return await command
     cancel = between_callbacks(original)
 
     def interrupt(number: int, frame: FrameType | None) -> None:
@@ -91,7 +89,7 @@ async def _interruptible(command: Coroutine[Any, Any, None], cleanup_seconds: fl
 
     signal.signal(signal.SIGINT, interrupt)
     try:
-        await command
+        return await command
     finally:
         if signal.getsignal(signal.SIGINT) is interrupt:  # A service installs a handler of its own.
             signal.signal(signal.SIGINT, original)

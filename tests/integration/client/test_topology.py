@@ -4,10 +4,10 @@ import asyncio
 import json
 
 import pytest
+from forebay.cli.store.replay import Replay
 
 from forebay.cli.options import Output
 from forebay.cli.store import topology, views
-from forebay.cli.store.replay import Replay
 from forebay.client import ArgumentError, FailedPreconditionError, NotStoredError, Store
 from forebay.client.store.target import PublishTarget
 from forebay.client.sync import SyncStore

@@ -11,11 +11,9 @@ from forebay.shovel import service
 from forebay_spark.history import reader
 from support.common.environment import CHECKOUT
 from support.movers.brokers import (
-    ConsoleReplay,
     DeadLetterReplay,
     MosquittoMigration,
     RabbitMqMigration,
-    SelectedReplay,
     Shovel,
 )
 from support.movers.store import InterruptibleStore
@@ -26,8 +24,6 @@ MOVERS = [
     MosquittoMigration,
     Shovel,
     DeadLetterReplay,
-    ConsoleReplay,
-    SelectedReplay,
     DeltaArchive,
     ParquetArchive,
     ArchiveReplay,
@@ -78,7 +74,6 @@ async def assert_moved(mover, *, may_repeat=False):
     "MosquittoMigration",
     "Shovel",
     "DeadLetterReplay",
-    "ConsoleReplay",
     "ParquetArchive",
     "ArchiveReplay",
 )

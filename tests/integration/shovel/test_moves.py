@@ -4,11 +4,11 @@ import asyncio
 
 import pika
 import pytest
+from forebay.cli.store.replay import Replay, replay_messages
 
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.store.login import logged_in
-from forebay.cli.store.replay import Replay, replay_messages
 from forebay.client import InvalidArgumentError, Message, NotStoredError, Store
 from forebay.client.store.target import PublishTarget
 from integration.shovel.conftest import bodies, depth, messages, numbered, publish, until_depth

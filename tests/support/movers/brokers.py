@@ -1,22 +1,18 @@
-"""The movers between brokers: both migrations, the Shovel and the replays of dead letters."""
+"""The movers between brokers: both migrations, the Shovel and the replay of dead letters."""
 
 import asyncio
 import math
 from collections.abc import Awaitable
 from contextlib import closing
-from unittest.mock import Mock, patch
+from unittest.mock import patch
 
 from forebay.cli.errors import IncompleteError
 from forebay.cli.migrate import mosquitto, rabbitmq
 from forebay.cli.options import Output
 from forebay.cli.store.login import logged_in
-from forebay.cli.store.replay import replay_messages
-from forebay.client import NotStoredError, Selector
+from forebay.cli.store.selected import replay_messages
+from forebay.client import NotStoredError
 from forebay.client.store.target import PublishTarget
-from forebay.console.forms import Form
-from forebay.console.kind import Caution
-from forebay.console.kinds import messages as console
-from forebay.console.source import ConsoleError
 from forebay.migration.mosquitto.database import Database, Message, Queued, Session
 from forebay.migration.rabbitmq.endpoint import read_endpoint
 from forebay.migration.rabbitmq.survey import Selection
@@ -139,9 +135,9 @@ class Shovel(Mover):
 
 
 class DeadLetterReplay(Mover):
-    """Moves within one Store."""
+    """Moves within one Store. The clients, the command and the console share it."""
 
-    code = "services/forebay/cli/store/replay.py"
+    code = "services/forebay/client/store/selection.py"
     may_repeat = True
 
     async def fill_source(self):
@@ -161,29 +157,6 @@ class DeadLetterReplay(Mover):
 
     async def run(self):
         address = self.source.address
-        return await completes(replay_messages(self._dead, PublishTarget(), False, None, address, None, Output.JSON))
-
-
-class ConsoleReplay(DeadLetterReplay):
-    """The console's action, with a fake request."""
-
-    code = "services/forebay/console/kinds/head_replay.py"
-
-    async def run(self):
-        async with self.source.client() as store:
-            call = Mock(item=Mock(label=self._dead), form=Form({}))
-            call.session.client.return_value = store
-            try:
-                return not isinstance(await console.replay(call), Caution)
-            except ConsoleError as error:
-                return "has no message that is ready" in str(error)
-
-
-class SelectedReplay(DeadLetterReplay):
-    """The replay with a selector, which the clients, the command and the console share."""
-
-    code = "services/forebay/client/store/selection.py"
-
-    async def run(self):
-        async with self.source.client() as store:
-            return await completes(store.replay(self._dead, Selector(reason="expired")))
+        return await completes(
+            replay_messages(self._dead, None, PublishTarget(), False, None, address, None, Output.JSON)
+        )

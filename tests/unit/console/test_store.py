@@ -33,5 +33,5 @@ def test_replicas_alarm_is_shown_as_a_failure():
 def test_browsed_message_shows_its_amqp_properties():
     properties = pika.BasicProperties(type="order", app_id="till", timestamp=86_400)
     delivery = pb.Delivery(message=pb.Message(amqp_properties=b"".join(properties.encode())))
-    facts = messages._message(Ref("StoreQueue", "default", "orders"), delivery).facts
+    facts = messages._message(Ref("StoreQueue", "default", "orders"), delivery, failed=False).facts
     assert (facts["Type"], facts["App ID"], facts["Timestamp"]) == ("order", "till", "1970-01-02 00:00:00 UTC")

@@ -7,6 +7,7 @@ from typing import Annotated
 
 import typer
 
+from forebay.cli.confirmation import YesOption, confirm_deletion
 from forebay.cli.options import DEFAULT_ADDRESS, DEFAULT_STORE, Output, OutputOption, TlsOption, local_store
 lazy from forebay.cli import async_runner
 lazy from forebay.cli.detached import views
@@ -62,6 +63,9 @@ def purge(
     address: AddressOption = DEFAULT_STORE,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
+    yes: YesOption = False,
 ) -> None:
-    """Delete detached data now. This cannot be undone."""
+    """Delete detached data now, after showing its number of messages and asking. This cannot be undone."""
+    if not yes:
+        confirm_deletion(async_runner.run_call(views.describe_detached(source, address, tls)))
     async_runner.run_call(views.purge_detached(source, address, tls, output))

@@ -3,6 +3,7 @@
 from pathlib import Path
 
 from forebay.api.quantities import format_duration
+from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo, echo_line
@@ -37,6 +38,21 @@ async def reattach(source: str, target: str, swap: bool, address: str, tls: Path
         echo_line(f"{owner} is not configured. Apply it, and it adopts the {Count(data.messages, 'message'):,}.")
 
 
+async def describe_detached(source: str, address: str, tls: Path | None) -> str:
+    """Describe the detached data with this name or ID. Raises `InputError` if there is none."""
+    async with LifecycleClient.connect(address, tls) as client:
+        found = [data for data in await client.detached() if source in (data.id, data.name)]
+    if len(found) != 1:
+        problem = f"{len(found)} sets of detached data have" if found else "no detached data has"
+        raise InputError(f"{problem} the name or ID {source!r}", "Give one of the IDs in `forebay detached list`.")
+    return _contents(found[0])
+
+
+def _contents(data: pb.DetachedData) -> str:
+    content = "the unreadable data" if data.error else f"{Count(data.messages, 'message'):,}"
+    return f"{content} of {data.kind} {data.name or data.id}"
+
+
 async def purge_detached(source: str, address: str, tls: Path | None, output: Output) -> None:
     """Permanently delete the retained data of a removed queue or peer, and print what was deleted."""
     async with LifecycleClient.connect(address, tls) as client:
@@ -44,8 +60,7 @@ async def purge_detached(source: str, address: str, tls: Path | None, output: Ou
     if output is Output.JSON:
         print_json(message_to_dict(data))
     else:
-        content = "the unreadable data" if data.error else f"{Count(data.messages, 'message'):,}"
-        echo_line(f"Purged {content} of {data.kind} {data.name or data.id}.")
+        echo_line(f"Purged {_contents(data)}.")
 
 
 def _row(data: pb.DetachedData) -> tuple[str, ...]:

@@ -4,6 +4,7 @@ import time
 from datetime import UTC, datetime
 
 from forebay.api import annotations
+from forebay.cli.confirmation import confirm_deletion
 from forebay.cli.errors import CliError, InputError
 from forebay.cli.kubectl.cluster import PLURALS, SERVICES, not_found, parse_kind
 from forebay.cli.kubectl.field_edits import Field, clear_field, set_field
@@ -11,6 +12,7 @@ from forebay.cli.kubectl.kubectl import REQUEST_TIMEOUT, Kubectl
 from forebay.cli.kubectl.objects import INSTANCE, MANAGED, NAME, Object, Resource
 from forebay.cli.kubectl.purges import IN_USE, list_users
 from forebay.cli.terminal import echo
+from forebay.common.plurals import Count
 
 ANNOTATIONS = ("metadata", "annotations")
 PAUSE = Field((*ANNOTATIONS, annotations.PAUSED), "forebay-pause")
@@ -141,13 +143,15 @@ def request_backup(kubectl: Kubectl, name: str) -> None:
     echo(f"Requested a backup. Follow it with `kubectl forebay status {backup.title.lower()} -n {backup.namespace}`.")
 
 
-def request_purge(kubectl: Kubectl, uid: str) -> None:
+def request_purge(kubectl: Kubectl, uid: str, *, is_confirmed: bool) -> None:
     """Request that a deleted service's Redis data is deleted now, from every Spill that still has some."""
     users = [user for user in list_users(kubectl) if user.uid == uid]
     if not users:
         raise InputError(f"no Spill has keys of the UID {uid}", "`kubectl forebay purges` lists the UIDs.")
     if users[0].state == IN_USE:
         raise InputError(f"{uid} is {users[0].kind}/{users[0].name}, which exists", "Delete that service first.")
+    if not is_confirmed:
+        confirm_deletion(f"all backlogs of {users[0].kind}/{users[0].name} in {Count(len(users), 'Spill')}")
     for user in users:
         spill = _find(kubectl, f"spill/{user.spill}")
         listed = {entry["uid"] for entry in spill.status.get("services") or ()}

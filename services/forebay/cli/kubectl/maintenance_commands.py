@@ -4,6 +4,7 @@ from typing import Annotated
 
 import typer
 
+from forebay.cli.confirmation import YesOption
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.options import cluster_options
 lazy from forebay.cli.kubectl import maintenance
@@ -55,8 +56,9 @@ def backup_now(
 @cluster_options
 def purge_now(
     uid: Annotated[str, typer.Argument(metavar="UID", help="The UID of a deleted service, as `purges` lists it.")],
+    yes: YesOption = False,
     *,
     kubectl: Kubectl,
 ) -> None:
     """Delete the Redis keys that a deleted service has left on a Spill, before their retention period ends."""
-    maintenance.request_purge(kubectl, uid)
+    maintenance.request_purge(kubectl, uid, is_confirmed=yes)

@@ -31,6 +31,7 @@ SUMMARY_FIELDS = (
     "messages",
     "ready",
     "unacknowledged",
+    "failed",
     "consumers",
     "torrents",
     "forwarders",

@@ -119,6 +119,13 @@ async def replay_dead_letters(
     _print_entries(entries, f"requeued for {peer}", output)
 
 
+async def describe_dead_letters(peer: str, selection: DeadLetterFilter, address: str, tls: Path | None) -> str:
+    """Return a phrase with the number of matching dead letters."""
+    async with OutfeedClient.connect(address, tls) as client:
+        count = sum([1 async for _ in client.dead_letters(peer, *selection.message_ids, reason=selection.reason)])
+    return f"{Count(count, 'dead letter'):,} of {peer}"
+
+
 async def purge_dead_letters(
     peer: str, selection: DeadLetterFilter, address: str, tls: Path | None, output: Output
 ) -> None:

@@ -5,10 +5,11 @@ from typing import Annotated
 
 import typer
 
+from forebay.cli.confirmation import YesOption, confirm_deletion
 from forebay.cli.durations import duration_option
 from forebay.cli.options import Output, OutputOption
 lazy from forebay.cli.async_runner import run_loop
-lazy from forebay.cli.spill.purge import purge_service, read_url
+lazy from forebay.cli.spill.purge import describe_service, purge_service, read_url
 lazy from forebay.cli.spill.tls_proxy import serve_tls
 lazy from forebay.runtime import configure_logs
 
@@ -39,14 +40,18 @@ def purge(
         str,
         typer.Option("--url-options", metavar="QUERY", help="Options to add to the URL, e.g. `ssl_ca_certs=ca.crt`."),
     ] = "",
+    yes: YesOption = False,
 ) -> None:
-    """Delete the Redis data of a service that no longer exists.
+    """Delete the Redis data of a service that no longer exists, after showing its number of backlogs and asking.
 
     Nothing is deleted if the service is still running. The command is safe to repeat. The exit status is 1 if the
     service is running, and 3 if Redis is unavailable.
     """
     configure_logs("warning")
-    run_loop(purge_service(service, uid, read_url(url, url_file, url_options), wait, output))
+    secret = read_url(url, url_file, url_options)
+    if not yes:
+        confirm_deletion(run_loop(describe_service(service, uid, secret, wait)))
+    run_loop(purge_service(service, uid, secret, wait, output))
 
 
 @group.command(hidden=True, epilog="Example: `forebay spill tls-proxy /etc/forebay/tls 6380 6379`")

@@ -28,6 +28,12 @@ def read_url(url: str, file: Path | None, options: str = "") -> Secret:
     return Secret(with_options(url if file is None else read_text(file), options))
 
 
+async def describe_service(service: str, uid: str, url: Secret, wait: float) -> str:
+    """Return a phrase with the number of a service's backlogs. Raises like `purge_service`."""
+    async with _connected(Spill(SpillSettings(url.reveal()), service, uid), wait) as spill:
+        return f"{Count(len(await spill.owners()), 'backlog'):,} of the {service} {uid}"
+
+
 async def purge_service(service: str, uid: str, url: Secret, wait: float, output: Output) -> None:
     """Delete all keys of a service and print the totals.
 

@@ -1,23 +1,27 @@
-"""Implements `forebay store consume`: prints each message, then settles it."""
+"""Implements `forebay store consume` and `get`, which print each message before they settle it."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
-from forebay.cli.output import print_json_line
+from forebay.cli.output import print_json, print_json_line
 from forebay.cli.store.login import connect
-from forebay.cli.store.messages import plain_delivery
+from forebay.cli.store.messages import plain_delivery, unabridged_table
 from forebay.cli.store.settle_action import SettleAction
-from forebay.cli.terminal import echo_body
+from forebay.cli.terminal import echo, echo_body
 from forebay.client import Delivery
 from forebay.client.store.consumer import Consumer
 from forebay.common.errors import UnavailableError
+from forebay.pb.store.v1 import store_pb2 as pb
 
 CONNECT_SECONDS = 30.0
 """Seconds that `forebay store consume --idle` waits at least for an unavailable Store before it fails."""
+
+GET_IDLE_SECONDS = 1.0
+"""Seconds that `forebay store get` waits for a ready message, which another consumer may have taken."""
 
 _SETTLE: dict[SettleAction, Callable[[Delivery], None]] = {
     SettleAction.ACK: Delivery.ack,
@@ -73,6 +77,32 @@ async def consume_messages(
                 "some messages were not settled and may be delivered again: the connection was lost, or a dead-letter "
                 "queue did not accept them"
             )
+
+
+async def get_messages(queue: str, limit: int, address: str, tls: Path | None, output: Output) -> None:
+    """Print up to `limit` ready messages of a queue, and then acknowledge them. Raises `IncompleteError`."""
+    async with connect(address, tls) as store:
+        status = (await store.queue(queue)).status
+        if not (count := min(limit, 0 if status.paused else status.ready)):
+            _print_all([], output)
+            return
+        if status.declaration.auto_delete and not status.consumers:
+            problem = f"{queue} is auto-delete, so it would be erased with its other messages after this command"
+            raise IncompleteError(problem, "Use `forebay store browse` or `forebay store consume`.")
+        async with store.consume(queue, prefetch=count, consumer="forebay store get", whole_prefetch=True) as consumer:
+            deliveries = [each async for each in iter_deliveries(consumer, ConsumeLimits(count, GET_IDLE_SECONDS))]
+            _print_all([delivery.raw for delivery in deliveries], output)
+            for delivery in deliveries:
+                delivery.ack()
+            if not await consumer.flush():
+                raise IncompleteError("the connection was lost, so the printed messages may still be in the queue")
+
+
+def _print_all(deliveries: Sequence[pb.Delivery], output: Output) -> None:
+    if output is Output.JSON:
+        print_json([plain_delivery(delivery) for delivery in deliveries])
+    else:
+        echo("\n".join(unabridged_table(deliveries)))
 
 
 async def iter_deliveries(consumer: Consumer, limits: ConsumeLimits) -> AsyncIterator[Delivery]:

@@ -99,15 +99,24 @@ def delivery_row(delivery: pb.Delivery) -> tuple[object, ...]:
     )
 
 
-def browsed_table(deliveries: Sequence[pb.Delivery], queue: str) -> tuple[Sequence[str], list[tuple[object, ...]]]:
-    """Return the columns and rows for browsed messages of `queue`. If any has failed, they say where and why."""
-    failures = [latest_failure(delivery, queue) for delivery in deliveries]
-    rows = list(map(delivery_row, deliveries))
-    if not any(failures):
-        return COLUMNS, rows
-    cells = ((each.queue, reason_name(each.reason), each.error) if each else ("", "", "") for each in failures)
-    columns = (*COLUMNS[:-1], "failed in", "reason", "error", COLUMNS[-1])
-    return columns, [(*row[:-1], *failure, row[-1]) for row, failure in zip(rows, cells, strict=True)]
+def browsed_table(found: Sequence[tuple[str, pb.Delivery]]) -> tuple[Sequence[str], list[tuple[object, ...]]]:
+    """Return the columns and rows for browsed messages, each given with its queue.
+
+    The columns for IDs, due times and failures appear only if a message has one.
+    """
+    messages = [delivery.message for _, delivery in found]
+    failures = [latest_failure(delivery, queue) for queue, delivery in found]
+    extra = {
+        "id": [message.message_id for message in messages],
+        "due": [format_time(message.delay_ms and message.taken_ms + message.delay_ms) for message in messages],
+    }
+    extra = {name: cells for name, cells in extra.items() if any(cells)}
+    if any(failures):
+        extra["failed in"] = [each.queue if each else "" for each in failures]
+        extra["reason"] = [reason_name(each.reason) if each else "" for each in failures]
+        extra["error"] = [each.error if each else "" for each in failures]
+    rows = zip((delivery_row(delivery) for _, delivery in found), *extra.values(), strict=True)
+    return (*COLUMNS[:-1], *extra, COLUMNS[-1]), [(*row[:-1], *cells, row[-1]) for row, *cells in rows]
 
 
 def body_preview(body: bytes) -> str:
@@ -119,7 +128,7 @@ def body_preview(body: bytes) -> str:
 def unabridged_table(deliveries: Sequence[pb.Delivery]) -> Iterator[str]:
     """Yield the lines of a table of messages with their complete bodies, whatever the terminal's width.
 
-    Nothing is shortened, because the messages have already been removed from the Store.
+    Nothing is shortened, because the messages are removed from the Store afterward.
     """
     rows = [[column.removeprefix(">") for column in COLUMNS]]
     for delivery in deliveries:

@@ -50,6 +50,7 @@ class MessageTemplate:
     exchange: str | None = None
     delay: float | None = None
     retain: bool = False
+    message_id: str = ""
 
     def build(self, body: bytes) -> Message:
         """Return a message with this body."""
@@ -63,6 +64,7 @@ class MessageTemplate:
             retain=self.retain,
             exchange=self.exchange,
             delay=self.delay,
+            message_id=self.message_id,
         )
 
 

@@ -1,4 +1,4 @@
-"""Implements the `forebay store` commands that delete, replay and trace selected messages."""
+"""Implements the `forebay store` commands that replay and trace messages."""
 
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
@@ -22,43 +22,23 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 
 @dataclass
-class _Totals:
+class Totals:
+    """The sum of the steps of a deletion or a replay."""
+
     done: int = 0
     skipped: int = 0
 
     async def add(self, steps: AsyncGenerator[Progress], verb: str) -> None:
+        """Run the steps, and show their progress."""
         async with aclosing(steps), showing_progress(lambda: f"{self.done} {verb}"):
             async for step in steps:
                 self.done += step.done
                 self.skipped += step.skipped
 
 
-async def purge_selected(
-    queue: str, select: Selector, is_confirmed: bool, address: str, tls: Path | None, output: Output
-) -> None:
-    """Delete the selected messages if `is_confirmed`, and otherwise only count them. Print the number."""
-    totals = _Totals()
-    async with connect(address, tls) as store:
-        try:
-            await totals.add(store.purge_steps(queue, select, dry_run=not is_confirmed), "found")
-        except BaseException:
-            if is_confirmed and totals.done:
-                echo(f"At least {Count(totals.done, 'message')} removed from {printable_line(queue)}", err=True)
-            raise
-    if output is Output.JSON:
-        print_json({"removed": totals.done * is_confirmed, "selected": totals.done, "held": totals.skipped})
-    else:
-        echo_line(f"{Count(totals.done, 'message')} {'removed from' if is_confirmed else 'selected in'} {queue}")
-        if totals.skipped:
-            others = Count(totals.skipped, "other match stays", "other matches stay")
-            echo_line(f"{others}: unacknowledged, or being dead-lettered")
-    if totals.done and not is_confirmed:
-        raise IncompleteError("nothing was deleted", "To delete the selected messages, add --yes.")
-
-
-async def replay_selected(
+async def replay_messages(
     queue: str,
-    select: Selector,
+    select: Selector | None,
     target: PublishTarget,
     all_queues: bool,
     limit: int | None,
@@ -66,8 +46,8 @@ async def replay_selected(
     tls: Path | None,
     output: Output,
 ) -> None:
-    """Republish the selected dead letters, and print how many were republished, even after an error."""
-    totals = _Totals()
+    """Replay failed jobs or dead letters, and print their number, even after an error."""
+    totals = Totals()
     async with connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
         try:
             await totals.add(store.replay_steps(queue, select, target, limit, all_queues=all_queues), "replayed")
@@ -84,10 +64,9 @@ async def replay_selected(
             else:
                 echo_line(f"{Count(totals.done, 'message')} replayed from {queue}")
     if totals.skipped:
-        others = Count(
-            totals.skipped, "selected message is not a dead letter", "selected messages are not dead letters"
-        )
-        raise IncompleteError(str(others), "To move such a message, give it a target with --to-queue or --to.")
+        others = Count(totals.skipped, "message is not a dead letter", "messages are not dead letters")
+        remedy = "To move such a message, give it a target with --to-queue or --to. For failed jobs, add --failed."
+        raise IncompleteError(str(others), remedy)
 
 
 async def trace_queue(

@@ -54,6 +54,9 @@ ReasonOption = Annotated[
 ErrorOption = Annotated[
     str | None, typer.Option("--error", metavar="TEXT", help="Text in its latest error.", rich_help_panel=PANEL)
 ]
+FailedOption = Annotated[
+    bool, typer.Option("--failed", help="The queue's failed jobs, instead of its messages.", rich_help_panel=PANEL)
+]
 
 
 def read_selector(
@@ -63,9 +66,10 @@ def read_selector(
     headers: list[str] | None,
     reason: Reason | None,
     error: str | None,
+    failed: bool = False,
 ) -> Selector | None:
     """Return the selector of the options, or None if none was given. Raises `InputError`."""
-    if not (ids or positions or headers or reason) and routing_key is None and error is None:
+    if not (ids or positions or headers or reason or failed) and routing_key is None and error is None:
         return None
 
     if "" in (ids or ()) or error == "":
@@ -80,4 +84,5 @@ def read_selector(
         headers=wanted or None,
         reason=reason and reason.value,
         error=error,
+        failed=failed,
     )

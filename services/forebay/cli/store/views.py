@@ -5,10 +5,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.output import enum_name, message_to_dict, print_json, print_listing, print_table
 from forebay.cli.store.login import connect
-from forebay.cli.store.messages import browsed_table, plain_delivery, unabridged_table
+from forebay.cli.store.messages import browsed_table, plain_delivery
 from forebay.cli.terminal import echo, echo_line
 from forebay.client import QueueStatus, Selector
 from forebay.client.store.tables import (
@@ -20,6 +21,7 @@ from forebay.client.store.tables import (
     features,
     is_resource,
     queue_origin,
+    rules_name,
     usage_rows,
 )
 from forebay.common.plurals import Count
@@ -30,6 +32,11 @@ from forebay.protocols.store.queue_depth import total_messages
 _STATE = pb.QueueStatus.DESCRIPTOR.fields_by_name["state"]
 _GAUGES = ("ready", "unacked", "consumers")
 _COUNTS = ("published", "delivered", "acked", "dead_lettered")
+CONSUMER_COLUMNS = (
+    *("consumer", "connection", "state", ">ms per message"),
+    *(">acked", ">failed", ">unacked", ">prefetch", "oldest delivery", ">seconds"),
+)
+MAX_UNSEARCHED = 10
 
 
 async def show_queues(address: str, tls: Path | None, output: Output) -> None:
@@ -51,16 +58,16 @@ async def show_queues(address: str, tls: Path | None, output: Output) -> None:
 
 def _print_problems(queue: pb.QueueStatus) -> None:
     name = printable_line(queue.name)
-    if queue.reason:
-        echo_line(f"{name}: {queue.reason}")
-    if queue.full:
-        echo_line(f"{name}: {queue.full}")
+    for problem in filter(None, (queue.reason, queue.full)):
+        echo_line(f"{name}: {problem}")
     if queue.stall:
         echo_line(f"{name}: stalled: {queue.stall}")
     if queue.delivery_problem not in ("", queue.stall):
         echo_line(f"{name}: {queue.delivery_problem}")
     if queue.deduplication_problem:
         echo_line(f"{name}: {queue.deduplication_problem}")
+    if queue.failed:
+        echo_line(f"{name}: {Count(queue.failed, 'failed job')}; see `forebay store errors {shlex.quote(name)}`")
     if queue.delayed:
         echo_line(f"{name}: {queue.delayed} waiting for redelivery")
     if queue.waiting_for_key:
@@ -85,20 +92,16 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:
-    """Print a queue's statistics, consumers and internal state."""
+    """Print a queue's consumers, statistics and settings."""
     async with connect(address, tls) as store:
         queue = await store.queue(name)
     if output is Output.JSON:
         print_json(message_to_dict(queue))
         return
-    print_table("", ("", ">"), status_rows(queue.status))
     if queue.consumers:
-        columns = ("consumer", "peer", ">unacked", ">prefetch", ">credit", ">priority", "active", "exclusive")
+        print_listing(CONSUMER_COLUMNS, map(consumer_row, queue.consumers))
         echo()
-        print_table("Consumers", columns, map(consumer_row, queue.consumers))
-        progress = ("consumer", "connection", ">acked", ">failed", ">oldest position", "message ID", ">seconds")
-        echo()
-        print_table("Their progress", progress, map(progress_row, queue.consumers))
+    print_table("", ("", ">"), status_rows(queue.status))
     for consumer in queue.consumers:
         if consumer.lacks_credit:
             echo_line(f"{consumer.name or consumer.peer} waits for credit: grant more, or set start.auto_credit")
@@ -113,14 +116,6 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
             ("setting", "value", "source"),
             ((setting.name, setting.value, setting.source) for setting in settings),
         )
-    echo()
-    names = [field.name for field in pb.QueueInsides.DESCRIPTOR.fields]
-    headings = [f">{name.replace('_', ' ')}" for name in names]
-    print_table(
-        "Internal state",
-        headings,
-        ([_rounded(message_to_dict(inside)[name]) for name in names] for inside in queue.insides),
-    )
 
 
 def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
@@ -131,6 +126,7 @@ def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
     for name in ("resource", "policy", "operator_policy", "stall", "paused", "waiting_for_key", "blocked_key_seconds"):
         if not values[name]:
             del values[name]
+    values["rules"] = rules_name(status)
     if not is_resource(status):
         values["defined_by"] = queue_origin(status)
         values |= {"features": features(status.declaration), "arguments": status.declaration.arguments}
@@ -139,17 +135,15 @@ def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
 
 
 def consumer_row(consumer: pb.ConsumerStatus) -> tuple[object, ...]:
-    """Return a consumer's table row."""
-    flags = ("yes" if flag else "no" for flag in (consumer.active, consumer.exclusive))
-    numbers = (consumer.unacked, consumer.prefetch, consumer.credit, consumer.priority)
-    return (consumer.name, consumer.peer, *numbers, *flags)
-
-
-def progress_row(consumer: pb.ConsumerStatus) -> tuple[object, ...]:
-    """Return a table row with a consumer's counts, and its oldest unsettled delivery."""
+    """Return a consumer's row for `CONSUMER_COLUMNS`."""
+    state = "exclusive" if consumer.exclusive else "active" if consumer.active else "standby"
+    pace = f"{consumer.seconds_per_message * 1000:,.1f}" if consumer.seconds_per_message else ""
     oldest = consumer.oldest
-    held = (oldest.position, oldest.message_id, f"{oldest.seconds:.1f}") if consumer.unacked else ("", "", "")
-    return (consumer.name, consumer.connection, consumer.acked, consumer.failed, *held)
+    held = (
+        (oldest.message_id or f"position {oldest.position}", f"{oldest.seconds:.1f}") if consumer.unacked else ("", "")
+    )
+    counts = consumer.acked, consumer.failed, consumer.unacked, consumer.prefetch
+    return (consumer.name, consumer.connection, state, pace, *counts, *held)
 
 
 def _rounded(value: Any) -> Any:
@@ -185,16 +179,6 @@ def _comparison_text(comparison: pb.MirrorComparison) -> str:
     return f"{result} at {comparison.time.ToJsonString()}; repairs so far: {comparison.repairs}"
 
 
-async def get_messages(queue: str, count: int, address: str, tls: Path | None, output: Output) -> None:
-    """Remove messages from a queue and print them."""
-    async with connect(address, tls) as store:
-        deliveries = await store.get(queue, count)
-    if output is Output.JSON:
-        print_json([plain_delivery(delivery) for delivery in deliveries])
-    else:
-        echo("\n".join(unabridged_table(deliveries)))
-
-
 async def browse_messages(
     queue: str, select: Selector | None, position: int, limit: int, address: str, tls: Path | None, output: Output
 ) -> None:
@@ -208,11 +192,31 @@ async def browse_messages(
     if output is Output.JSON:
         print_json([plain_delivery(delivery) for delivery in deliveries])
     else:
-        print_table("", *browsed_table(deliveries, queue))
+        print_table("", *browsed_table([(queue, delivery) for delivery in deliveries]))
+
+
+async def search_queues(select: Selector, limit: int, address: str, tls: Path | None, output: Output) -> None:
+    """Print the selected messages of all queues. Raises `IncompleteError` if there may be more."""
+    async with connect(address, tls) as store:
+        result = await store.search(select, limit=limit)
+    if output is Output.JSON:
+        print_json(
+            [{"queue": queue, "failed": failed, **plain_delivery(each)} for queue, failed, each in result.matches]
+        )
+    elif result.matches:
+        places = [f"{queue} (failed)" if failed else queue for queue, failed, _ in result.matches]
+        columns, rows = browsed_table([(match.queue, match.delivery) for match in result.matches])
+        print_table("", ("queue", *columns), ((place, *row) for place, row in zip(places, rows, strict=True)))
+    elif not result.unsearched:
+        echo("No queue that you may read has such a message. It may have been finished, or never been stored.")
+    for place in result.unsearched[:MAX_UNSEARCHED]:
+        echo(f"Not searched to its end: {printable_line(place)}", err=True)
+    if result.unsearched:
+        raise IncompleteError(f"{Count(len(result.unsearched), 'place')} may have more", "Browse each of them by name.")
 
 
 async def show_errors(queue: str, address: str, tls: Path | None, output: Output) -> None:
-    """Print a queue's dead letters and failed messages, grouped by their latest error."""
+    """Print a queue's failed jobs, dead letters and failed messages, grouped by their latest error."""
     async with connect(address, tls) as store:
         groups = await store.errors(queue)
     if output is Output.JSON:
@@ -220,17 +224,7 @@ async def show_errors(queue: str, address: str, tls: Path | None, output: Output
     elif groups:
         print_listing([column.lower() for column in ERROR_COLUMNS], map(error_row, groups))
     else:
-        echo_line(f"{queue} has no dead letters, and no messages with an error")
-
-
-async def purge_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:
-    """Purge a queue and print the number of messages removed."""
-    async with connect(address, tls) as store:
-        removed = await store.purge(queue)
-    if output is Output.JSON:
-        print_json({"removed": removed})
-    else:
-        echo_line(f"{Count(removed, 'message')} removed from {queue}")
+        echo_line(f"{queue} has no failed jobs, no dead letters, and no messages with an error")
 
 
 async def resend_letters(queue: str, source: str, address: str, tls: Path | None, output: Output) -> None:

@@ -482,7 +482,7 @@ class Delivery:
         self._settled().requeue(self._delivery.number, delay_ms, error)
 
     def reject(self, *, error: str = "") -> None:
-        """Dead-letter the message, or drop it if the queue has no dead-letter target.
+        """Give up on the message. Its queue keeps it as a failed job, or dead-letters it if it has a target.
 
         Args:
             error: Why the message failed, as in `requeue`.
@@ -572,7 +572,7 @@ class ThreadSafeDelivery(Delivery):
         self._settle(lambda delivery: delivery.requeue(delay=delay, error=error))
 
     def reject(self, *, error: str = "") -> None:
-        """Dead-letter the message. See `Delivery.reject`."""
+        """Give up on the message. See `Delivery.reject`."""
         error = as_error(error)
         self._settle(lambda delivery: delivery.reject(error=error))
 

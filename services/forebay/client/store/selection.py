@@ -2,21 +2,25 @@
 
 import asyncio
 from abc import abstractmethod
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Sequence
 from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
+from functools import partial
+from itertools import starmap
 from typing import Any, NamedTuple
 
 from grpc.aio import EOF, AioRpcError
 
+from forebay.client.errors import NotStoredError
 from forebay.client.failures import explain
 from forebay.client.settings import PublishSettings
 from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
 from forebay.client.store.publisher import Publisher
-from forebay.client.store.replays import is_dead_letter, replayed_message
+from forebay.client.store.replays import RouteProbes, is_dead_letter, replayed_message
+from forebay.client.store.search import SearchResult, search
 from forebay.client.store.selector import Selector, to_proto
 from forebay.client.store.target import PublishTarget
 from forebay.client.store.topology import TIMEOUT, TopologyCalls
-from forebay.common.arguments import MAX_UINT64, as_integer, as_name
+from forebay.common.arguments import MAX_UINT64, Seconds, as_integer, as_name, as_seconds
 from forebay.common.cancellation import shielded
 from forebay.common.errors import ArgumentError, UnavailableError
 from forebay.common.plurals import Count
@@ -24,8 +28,8 @@ from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 
-REPLAY_MESSAGES = 256
-"""Number of messages that a replay publishes before it deletes them."""
+MAX_COUNT = 1000
+"""Maximum number of matches in one response, which a replay publishes before it deletes them."""
 RETRY_SECONDS = 30.0
 RELEASE_SECONDS = 1.0
 """Seconds that a replay waits for the Store to end its exclusive access."""
@@ -54,6 +58,10 @@ class SelectionCalls(TopologyCalls):
     async def queue(self, name: str) -> pb.GetQueueResponse:
         """Return a queue's status."""
 
+    @abstractmethod
+    async def queues(self) -> list[pb.QueueStatus]:
+        """Return the status of all queues."""
+
     async def count_messages(self, queue: str, select: Selector) -> int:
         """Count the messages that `purge` would delete with a selector.
 
@@ -70,15 +78,18 @@ class SelectionCalls(TopologyCalls):
         """
         return sum([step.done async for step in self.purge_steps(queue, select, dry_run=True)])
 
-    async def replay(self, queue: str, select: Selector, *, to_queue: str = "", limit: int | None = None) -> int:
-        """Return selected dead letters to the queues that they came from, and delete each once it is confirmed.
+    async def replay(
+        self, queue: str, select: Selector | None = None, *, to_queue: str = "", limit: int | None = None
+    ) -> int:
+        """Return failed jobs to their queue, or dead letters to the queues that they came from.
 
-        The other messages keep their order and delivery counts. A replay that is interrupted loses nothing, but can
-        leave messages in both queues.
+        With `Selector(failed=True)` and no `to_queue`, the Store moves the jobs atomically, beside running workers. Any
+        other replay publishes copies, and deletes each original once its copy is confirmed. If that is interrupted, it
+        loses nothing, but can leave messages in both queues. The other messages keep their order and delivery counts.
 
         Args:
-            queue: Name of the queue with the dead letters. The replay needs exclusive access to it.
-            select: The messages to replay. Those that arrive during the replay stay.
+            queue: Name of the queue. A replay of dead letters needs exclusive access to it.
+            select: The messages to replay. Default: all dead letters. Those that arrive during the replay stay.
             to_queue: Publish to this queue instead. Only then are messages replayed that are not dead letters.
             limit: Maximum number of messages. Default: all.
 
@@ -87,12 +98,29 @@ class SelectionCalls(TopologyCalls):
 
         Raises:
             NotFoundError: The queue does not exist.
-            FailedPreconditionError: The queue has a consumer, or is claimed.
+            FailedPreconditionError: The queue of dead letters has a consumer, or is claimed.
             NotStoredError: No queue has stored a message, which then stays.
         """
         steps = self.replay_steps(queue, select, PublishTarget(queue=as_name("to_queue", to_queue)), limit)
         async with aclosing(steps):
             return sum([step.done async for step in steps])
+
+    async def search(self, select: Selector, *, limit: int = 100, timeout: Seconds = 10) -> SearchResult:
+        """Find messages in every queue that the client may read, including failed jobs and delayed messages.
+
+        Args:
+            select: The messages to find.
+            limit: Maximum number of messages.
+            timeout: Seconds after which the search ends with what it has found. It begins with the shortest queues.
+
+        Returns:
+            The `matches`, each with its `queue`, `failed` and `delivery`, and the places that are `unsearched`.
+        """
+        if not to_proto(select).ListFields():
+            raise ArgumentError("select", "is None: give a Selector")
+        limit, seconds = as_integer("limit", limit, 1), as_seconds("timeout", timeout)
+        find = partial(self.find_steps, position=0, count=min(limit + 1, MAX_COUNT))
+        return await search(await self.queues(), find, select, limit, seconds)
 
     async def trace(
         self, queue: str, select: Selector | None = None, *, bodies: bool = False
@@ -123,7 +151,7 @@ class SelectionCalls(TopologyCalls):
             call.cancel()
 
     async def find_steps(
-        self, queue: str, select: Selector, position: int, count: int
+        self, queue: str, select: Selector | None, position: int, count: int
     ) -> AsyncGenerator[pb.FindResponse]:
         """Search a queue, and yield the response to each call, which may have no match. Internal."""
         request = pb.FindRequest(queue=as_name("queue", queue), selector=to_proto(select), count=count)
@@ -151,44 +179,65 @@ class SelectionCalls(TopologyCalls):
                 return
             request.position, request.ends[:] = response.next, response.ends
 
-    async def replay_steps(
-        self, queue: str, select: Selector, target: PublishTarget, limit: int | None, *, all_queues: bool = False
+    def replay_steps(
+        self, queue: str, select: Selector | None, target: PublishTarget, limit: int | None, *, all_queues: bool = False
     ) -> AsyncGenerator[Progress]:
-        """Replay the selected messages, and yield the result of each batch. Internal."""
-        if not to_proto(select).ListFields():
-            raise ArgumentError("select", "is None: give a Selector")
-        limit = None if limit is None else as_integer("limit", limit, 1)
+        """Replay the selected messages, or all, and yield the result of each batch. Internal."""
+        limit = None if limit is None else as_integer("limit", limit, 1, MAX_UINT64)
+        request = pb.ReplayFailedRequest(queue=as_name("queue", queue), selector=to_proto(select), count=limit)
+        if request.selector.failed and not (target.route() or all_queues):
+            return self._replay_failed(request)
+        return self._republish(queue, select, target, limit, all_queues=all_queues)
+
+    async def _replay_failed(self, request: pb.ReplayFailedRequest) -> AsyncGenerator[Progress]:
+        while True:
+            response = await self._call(lambda stub: stub.ReplayFailed(request, timeout=TIMEOUT))
+            yield Progress(response.replayed, 0)
+            if response.refusal:
+                raise NotStoredError(0, pb.Confirm(outcome=pb.OUTCOME_REFUSED, reason=response.refusal))
+            if not response.next:
+                return
+            request.count -= min(request.count, response.replayed)
+            request.position, request.ends[:] = response.next, response.ends
+
+    async def _republish(
+        self, queue: str, select: Selector | None, target: PublishTarget, limit: int | None, *, all_queues: bool
+    ) -> AsyncGenerator[Progress]:
+        failed = bool(select and select.failed)
+        delete = partial(self._delete_found, queue, failed=failed)
         # A caller that may not delete must find that out before it publishes copies.
-        await self._delete_found(queue, [pb.Delivery()], dry_run=True)
+        await delete([pb.Delivery()], dry_run=True)
         source = (await self.queue(queue)).status
-        host = self._chosen_host or DEFAULT_HOST
-        left = limit or source.messages
-        # The end of a consumer would erase an auto-delete queue.
-        access = nullcontext() if source.declaration.auto_delete else self._exclusive_access(queue)
+        host, probes, left = self._chosen_host or DEFAULT_HOST, RouteProbes(), limit or MAX_UINT64
+        # Failed jobs have no consumers, and the end of a consumer would erase an auto-delete queue.
+        access = nullcontext() if failed or source.declaration.auto_delete else self._exclusive_access(queue)
         settings = PublishSettings(retry_timeout=RETRY_SECONDS, forwarding=True)
         async with access, self.publisher(settings=settings) as publisher:
-            async for response in self.find_steps(queue, select, 0, REPLAY_MESSAGES):
-                found = response.deliveries
-                usable = [each for each in found if target.route() or is_dead_letter(each.message)]
-                letters = usable[:left]
-                if letters:
-                    await self._delete_found(queue, letters, dry_run=True)
-                copies = (
+            async for response in self.find_steps(queue, select, 0, MAX_COUNT):
+                usable = [each for each in response.deliveries if target.route() or is_dead_letter(each.message)]
+                if letters := usable[:left]:
+                    await delete(letters, dry_run=True)
+                copies = [
                     replayed_message(each.message, source, target, all_queues=all_queues, chosen_host=host)
                     for each in letters
-                )
-                results = await asyncio.gather(*map(publisher.publish, copies), return_exceptions=True)
-                errors = [result if isinstance(result, BaseException) else None for result in results]
-                if confirmed := [letter for letter, error in zip(letters, errors, strict=True) if error is None]:
-                    await shielded(self._delete_found(queue, confirmed))
-                yield Progress(len(confirmed), len(found) - len(usable))
-                if error := next(filter(None, errors), None):
+                ]
+                confirmed: list[pb.Delivery] = []
+                error = None
+                try:
+                    error = await _publish_copies(publisher, zip(letters, copies, strict=True), probes, confirmed)
+                finally:  # Also after a cancellation, or another replay would duplicate them.
+                    if confirmed:
+                        await shielded(delete(confirmed))
+                yield Progress(len(confirmed), len(response.deliveries) - len(usable))
+                if error:
                     raise error
                 if not (left := left - len(letters)):
                     return
 
-    async def _delete_found(self, queue: str, found: Sequence[pb.Delivery], *, dry_run: bool = False) -> None:
-        selector = pb.Selector(positions=[delivery.position for delivery in found])
+    async def _delete_found(
+        self, queue: str, found: Sequence[pb.Delivery], *, failed: bool, dry_run: bool = False
+    ) -> None:
+        selector = pb.Selector(positions=[delivery.position for delivery in found], failed=failed)
         times = {delivery.message.taken_ms for delivery in found}
         request = pb.DeleteMessagesRequest(queue=queue, selector=selector, taken_ms=times, dry_run=dry_run)
         async for step in self._delete(request):
@@ -243,3 +292,26 @@ class SelectionCalls(TopologyCalls):
                 return await call.read()
         except AioRpcError as error:
             raise explain(error, self._route.channel) from error
+
+
+async def _publish_copies(
+    publisher: Publisher,
+    pairs: Iterable[tuple[pb.Delivery, pb.Message]],
+    probes: RouteProbes,
+    confirmed: list[pb.Delivery],
+) -> BaseException | None:
+    """Publish the copy of each letter, and add the letter to `confirmed` once it is. Return the first error."""
+
+    async def publish(letter: pb.Delivery, copy: pb.Message) -> None:
+        await publisher.publish(copy)
+        confirmed.append(letter)
+
+    batches: list[list[tuple[pb.Delivery, pb.Message]]] = [[]]
+    for letter, copy in pairs:
+        batches[-1].append((letter, copy))
+        if probes.is_probe(copy):
+            batches.append([])
+    for batch in batches:
+        if error := next(filter(None, await asyncio.gather(*starmap(publish, batch), return_exceptions=True)), None):
+            return error
+    return None

@@ -34,6 +34,8 @@ class Selector:
     """Why the message was last dead-lettered: `rejected`, `expired`, `maxlen` or `delivery_limit`."""
     error: str | None = None
     """A text that the message's latest error contains."""
+    failed: bool = False
+    """Select among the queue's failed jobs, instead of its messages. Alone, it selects all of them."""
 
     def __post_init__(self) -> None:
         # A generator that is used up, or a collection that is emptied later, would widen the selection.
@@ -68,4 +70,5 @@ def to_proto(selector: Selector | None) -> pb.Selector:
         headers={as_name("headers", name): as_name("headers", text) for name, text in (selector.headers or {}).items()},
         reason=REASONS.get(selector.reason or ""),
         error=as_name("error", selector.error or ""),
+        failed=bool(selector.failed),
     )

@@ -46,6 +46,11 @@ def queue_origin(queue: pb.QueueStatus) -> str:
     return "store" if queue.internal else _origin(is_resource(queue))
 
 
+def rules_name(queue: pb.QueueStatus) -> str:
+    """Return whose rules a queue follows; empty if its Store does not say."""
+    return {pb.QUEUE_RULES_FOREBAY: "Forebay", pb.QUEUE_RULES_RABBITMQ: "RabbitMQ"}.get(queue.rules, "")
+
+
 def reason_name(reason: pb.DeathReason) -> str:
     """Return why a queue has dead-lettered a message, or `retrying` for a failed message that is still in it."""
     return pb.DeathReason.Name(reason).removeprefix("DEATH_REASON_").lower() if reason else "retrying"
@@ -54,6 +59,7 @@ def reason_name(reason: pb.DeathReason) -> str:
 def error_row(group: pb.ErrorGroup) -> Row:
     """Return the table row for messages with the same error, in the order of `ERROR_COLUMNS`."""
     reason = reason_name(group.reason) if group.queue else ""
+    reason = f"{reason} (failed job)" if group.failed else reason
     return group.count, group.queue, reason, group.error, group.position, group.message_id, group.consumer
 
 

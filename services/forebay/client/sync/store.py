@@ -19,6 +19,7 @@ from forebay.client.store.consumer import Consumer
 from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.messages import serialized_chunks
 from forebay.client.store.publisher import Publisher
+from forebay.client.store.search import SearchResult
 from forebay.client.store.selector import Selector
 from forebay.client.store.target import PublishTarget
 from forebay.client.store.topology import Arguments
@@ -488,8 +489,14 @@ class SyncStore(SyncClient[Store]):
         """Count the messages that `purge` would delete with a selector. See `Store.count_messages`."""
         return sum(step.done for step in self._steps(lambda store: store.purge_steps(queue, select, dry_run=True)))
 
-    def replay(self, queue: str, select: Selector, *, to_queue: str = "", limit: int | None = None) -> int:
-        """Return selected dead letters to the queues that they came from, and count them. See `Store.replay`."""
+    def search(self, select: Selector, *, limit: int = 100, timeout: Seconds = 10) -> SearchResult:
+        """Find messages in every queue that the client may read. See `Store.search`."""
+        return self._call(lambda store: store.search(select, limit=limit, timeout=timeout))
+
+    def replay(
+        self, queue: str, select: Selector | None = None, *, to_queue: str = "", limit: int | None = None
+    ) -> int:
+        """Return failed jobs or dead letters to the queues that they came from, and count them. See `Store.replay`."""
         target = PublishTarget(queue=to_queue)
         return sum(step.done for step in self._steps(lambda store: store.replay_steps(queue, select, target, limit)))
 
@@ -531,11 +538,25 @@ class SyncStore(SyncClient[Store]):
         return self._call(lambda store: store.resend(queue, source=source))
 
     def declare_queue(
-        self, name: str, *, durable: bool = True, auto_delete: bool = False, arguments: Arguments | None = None
+        self,
+        name: str,
+        *,
+        bind: str | Iterable[str] = (),
+        max_attempts: int | None = None,
+        durable: bool = True,
+        auto_delete: bool = False,
+        arguments: Arguments | None = None,
     ) -> pb.QueueStatus:
-        """Create a queue, unless it exists with the same settings. See `Store.declare_queue`."""
+        """Create a queue, unless it exists with the same settings, and bind it. See `Store.declare_queue`."""
         return self._call(
-            lambda store: store.declare_queue(name, durable=durable, auto_delete=auto_delete, arguments=arguments)
+            lambda store: store.declare_queue(
+                name,
+                bind=bind,
+                max_attempts=max_attempts,
+                durable=durable,
+                auto_delete=auto_delete,
+                arguments=arguments,
+            )
         )
 
     def delete_queue(

@@ -13,6 +13,7 @@ from forebay.client.store.tables import (
     features,
     is_resource,
     queue_origin,
+    rules_name,
 )
 from forebay.common.qualified_names import DEFAULT_HOST, qualify, split
 from forebay.console.formats import enum_label, format_time
@@ -56,6 +57,7 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
         "ready": status.ready,
         "unacked": status.unacked,
         "consumers": status.consumers,
+        "failed": status.failed,
         "published": counters.published,
         "delivered": counters.delivered,
         "redelivered": counters.redelivered,
@@ -79,6 +81,7 @@ def facts(item: Item) -> dict[str, Cell]:
     status: pb.QueueStatus = item.data
     return {
         "Defined by": f"StoreQueue {item.ref.name}" if is_resource(status) else queue_origin(status),
+        "Rules": rules_name(status),
         "Features": features(status.declaration),
         "Arguments": status.declaration.arguments,
         "Bindings": Code(" ".join(bindings(item))) if item.resource and bindings(item) else "",
@@ -134,13 +137,14 @@ async def consumers(call: Call) -> Table:
             _consumer_state(consumer),
             *(consumer.unacked, consumer.prefetch, consumer.credit, consumer.priority),
             *(consumer.acked, consumer.failed),
+            Number(consumer.seconds_per_message or None, "seconds"),
             (consumer.oldest.message_id or f"position {consumer.oldest.position}") if consumer.unacked else "",
             Number(consumer.oldest.seconds if consumer.unacked else None, "seconds"),
         ]
         for consumer in response.consumers
     ]
     headers = ["Name", "Client", "State", ">Unacked", ">Prefetch", ">Credit", ">Priority"]
-    headers += [">Acked", ">Failed", "Oldest delivery", ">Its age"]
+    headers += [">Acked", ">Failed", ">Time per message", "Oldest delivery", ">Its age"]
     return Table("Consumers", headers, rows, "No consumer is connected.")
 
 
@@ -184,6 +188,7 @@ QUEUE = Kind(
         Metric("rejected", "Rejected", "Message rates", "rate", listed=False),
         Metric("dead_lettered", "Dead-lettered", "Message rates", "rate", listed=False),
         Metric("consumers", "Consumers"),
+        Metric("failed", "Failed jobs"),
         Metric("total", "Total", "Queued messages"),
     ),
     summary=("total",),
@@ -203,7 +208,7 @@ QUEUE = Kind(
             "errors",
             "Errors",
             errors,
-            "The dead letters in this queue, and the messages that await a retry, grouped by their latest error.",
+            "The queue's failed jobs, dead letters and messages that await a retry, grouped by their latest error.",
             read_only=True,
         ),
         TRACE,
@@ -211,11 +216,10 @@ QUEUE = Kind(
         replace(PUBLISH, initial=example_address),
         Action(
             "replay",
-            "Replay dead letters",
+            "Replay",
             replay,
-            "Return the dead letters at the head of this queue to the queues that dead-lettered them. Each is "
-            "removed here once it is confirmed. The replay stops at the first message that is not a dead letter. "
-            "If you select messages with the other fields, only those are replayed, wherever they are.",
+            "Return failed jobs to this queue, or the dead letters among its messages to the queues that they came "
+            "from. If you fill in further fields, only the matches are replayed.",
             [COUNT, TO_QUEUE, *SELECTOR_FIELDS],
         ),
         DELETE_SELECTED,
@@ -223,7 +227,7 @@ QUEUE = Kind(
             "purge",
             "Purge",
             purge,
-            "Permanently delete all messages of this queue, except unacknowledged ones.",
+            "Permanently delete all messages of this queue, except unacknowledged ones and failed jobs.",
             destructive=True,
         ),
         DELETE_QUEUE,

@@ -14,9 +14,8 @@ from forebay.common.plurals import Count
 from forebay.console.formats import format_time
 from forebay.console.forms import Field
 from forebay.console.kind import Action, Call, Caution
-from forebay.console.kinds import messages
 from forebay.console.kinds.messages import COUNT, MAX_REPLAY, REPLAY_SECONDS, TO_QUEUE, queue_name
-from forebay.console.kinds.selector_fields import SELECTOR_FIELDS, read_selector
+from forebay.console.kinds.selector_fields import SELECTOR_FIELDS, TRACE_FIELDS, read_selector
 from forebay.console.source import ConsoleError
 from forebay.console.widgets import Cell, Table
 from forebay.pb.store.v1 import store_pb2 as pb
@@ -27,13 +26,12 @@ EXPECTED = Field("expected", "Number of messages", "Leave it empty to count them
 
 
 async def replay(call: Call) -> str:
-    """Republish the selected dead letters of a queue, or those at its head if none is selected."""
-    if (select := read_selector(call.form)) is None:
-        return await messages.replay(call)
+    """Replay the selected failed jobs or dead letters of a queue, or all its dead letters if none is selected."""
+    select = read_selector(call.form)
     limit, target = call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY), PublishTarget(queue=call.form.name(TO_QUEUE))
     steps = call.session.client(Store).replay_steps(queue_name(call.item), select, target, limit)
     done, skipped, is_complete = await _run(steps, "replay", time.monotonic() + REPLAY_SECONDS)
-    warning = f" Selected, but not dead letters: {skipped:,}." if skipped else ""
+    warning = f" Not dead letters: {skipped:,}." if skipped else ""
     if not is_complete or done == MAX_REPLAY:
         warning += " More may match. Replay again."
     return (Caution if warning or not done else str)(f"Replayed: {done:,}.{warning}")
@@ -111,8 +109,8 @@ DELETE_SELECTED = Action(
     "delete-messages",
     "Delete messages",
     delete,
-    "Permanently delete the ready and delayed messages that match all fields that you fill in. The others keep their "
-    "order.",
+    "Permanently delete the ready and delayed messages, or the failed jobs, that match all fields that you fill in. "
+    "The others keep their order.",
     [*SELECTOR_FIELDS, EXPECTED],
     destructive=True,
 )
@@ -122,6 +120,6 @@ TRACE = Action(
     trace,
     f"Shows up to {MAX_EVENTS} events of the next {TRACE_SECONDS:g} seconds. To follow messages for longer, use the "
     "command `forebay store trace`.",
-    SELECTOR_FIELDS,
+    TRACE_FIELDS,
     read_only=True,
 )

@@ -10,13 +10,17 @@ ROUTING_KEY = Field("key", "Routing key", "Or a dead letter's former one.")
 HEADER = Field("header", "Header", "name: value")
 REASON = Field("reason", "Dead-letter reason", choices=(ANY, *REASONS))
 ERROR = Field("error", "Error contains")
-SELECTOR_FIELDS = (MESSAGE_ID, AT, ROUTING_KEY, HEADER, REASON, ERROR)
+MESSAGES, FAILED_JOBS = "messages", "failed jobs"
+AMONG = Field("among", "Among", "A queue keeps its failed jobs apart.", choices=(MESSAGES, FAILED_JOBS))
+TRACE_FIELDS = (MESSAGE_ID, AT, ROUTING_KEY, HEADER, REASON, ERROR)
+SELECTOR_FIELDS = (AMONG, *TRACE_FIELDS)
+_UNSELECTIVE = {REASON.name: ANY, AMONG.name: MESSAGES}
 
 
 def selector_values(form: Form) -> dict[str, str]:
     """Return the values of the fields that select something, by field name."""
     values = {field.name: form.text(field) for field in SELECTOR_FIELDS}
-    return {name: text for name, text in values.items() if text and (name, text) != (REASON.name, ANY)}
+    return {name: text for name, text in values.items() if text not in ("", _UNSELECTIVE.get(name))}
 
 
 def read_selector(form: Form) -> Selector | None:
@@ -30,4 +34,5 @@ def read_selector(form: Form) -> Selector | None:
         headers=form.pairs(HEADER) or None,
         reason=values.get(REASON.name),
         error=values.get(ERROR.name),
+        failed=AMONG.name in values,
     )

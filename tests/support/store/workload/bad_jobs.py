@@ -1,7 +1,7 @@
 """A short manifest keeps every confirmed job, although its queue fills and some jobs fail, hang or kill their worker.
 
 The queue has limits, but no `overflow`, `alwaysPersistent` or `deadLetter`. Half of the jobs are published with pika's
-defaults. In the end, a handler has finished each healthy job, and exactly the others are set aside.
+defaults. In the end, a handler has finished each healthy job, and exactly the others are failed jobs.
 """
 
 import asyncio
@@ -15,13 +15,12 @@ from tempfile import TemporaryDirectory
 import pika
 from pika.exceptions import NackError
 
-from forebay.client import NotStoredError
+from forebay.client import NotStoredError, Selector
 from support.common.eventually import eventually
 from support.common.processes import die_with_parent
 from support.store.pods import StorePods
 
 WORKER = Path(__file__).with_name("job_worker.py")
-SET_ASIDE = "amq.set-aside.kept"
 SECONDS = 240
 LEASE_SECONDS = 15.0
 FAULTS = ("roll out workers", "kill primary", "roll out pods")
@@ -150,8 +149,8 @@ class BadJobsWorkload:
         plan = self._plan
         async with self._pods.primary.client() as store:
             await eventually(is_empty, within=SECONDS, every=0.5)
-            set_aside = sorted([each.message.body async for each in store.browse(SET_ASIDE)])
-        assert set_aside == sorted(map(plan.body, plan.bad)), f"these jobs are set aside: {set_aside}"
+            failed = sorted([each.message.body async for each in store.browse("jobs", select=Selector(failed=True))])
+        assert failed == sorted(map(plan.body, plan.bad)), f"these jobs have failed: {failed}"
         healthy = {plan.body(number) for number in range(plan.jobs) if number not in plan.bad}
         missing = healthy - set(self._finished.read_bytes().splitlines())
         assert not missing, f"no handler has finished these confirmed jobs: {sorted(missing)}"

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from forebay.api import annotations
-from forebay.cli.errors import InputError
+from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.kubectl import maintenance_commands, options
 from forebay.cli.kubectl.cluster import PLURALS
 from unit.cli.kubectl.api_objects import condition, outfeed, resource
@@ -49,7 +49,9 @@ def test_purge_of_a_service_that_exists_is_refused(cluster):
 
 
 def test_purge_of_a_deleted_service_is_requested_from_its_spill(cluster):
-    maintenance_commands.purge_now(uid="uid-of-old", **OPTIONS)
+    with pytest.raises(IncompleteError, match="nothing was deleted"):
+        maintenance_commands.purge_now(uid="uid-of-old", **OPTIONS)
+    maintenance_commands.purge_now(uid="uid-of-old", yes=True, **OPTIONS)
     assert cluster.patches == [("main", {annotations.PURGE: "uid-of-old"})]
 
 

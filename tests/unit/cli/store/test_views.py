@@ -47,6 +47,9 @@ def test_queue_status_rows_omit_zero_counters():
     assert "expired" not in stats
 
 
-def test_consumer_row_shows_peer_prefetch_credit_and_flags():
-    consumer = pb.ConsumerStatus(name="me", peer="ipv4:127.0.0.1:1", unacked=1, prefetch=9, credit=8, active=True)
-    assert consumer_row(consumer) == ("me", "ipv4:127.0.0.1:1", 1, 9, 8, 0, "yes", "no")
+def test_consumer_row_shows_the_time_per_message_and_the_oldest_delivery():
+    oldest = pb.HeldDelivery(message_id="order-1", seconds=3)
+    consumer = pb.ConsumerStatus(
+        name="me", connection="127.0.0.1:1", unacked=1, prefetch=9, active=True, seconds_per_message=1.25, oldest=oldest
+    )
+    assert consumer_row(consumer) == ("me", "127.0.0.1:1", "active", "1,250.0", 0, 0, 1, 9, "order-1", "3.0")

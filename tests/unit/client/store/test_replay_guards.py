@@ -1,8 +1,8 @@
 """The cases in which a replay or a deletion by selector must not remove a message. The Store is a fake."""
 
 import asyncio
-from contextlib import asynccontextmanager, nullcontext, suppress
-from math import inf
+import sys
+from contextlib import asynccontextmanager, nullcontext
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -10,14 +10,11 @@ import pytest
 
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
-from forebay.cli.store import selected
-from forebay.cli.store.replay import Replay
-from forebay.client import Delivery, FailedPreconditionError, NotStoredError, Selector, UnavailableError
+from forebay.cli.store import purge
+from forebay.client import FailedPreconditionError, NotStoredError, Selector, UnavailableError
 from forebay.client.store.selection import SelectionCalls
-from forebay.client.store.target import PublishTarget
 from forebay.console.forms import Form
 from forebay.console.kinds import selected_messages
-from forebay.console.kinds.head_replay import HeadReplay
 from forebay.console.source import ConsoleError
 from forebay.pb.store.v1 import store_pb2 as pb
 
@@ -29,9 +26,7 @@ def letter(body, taken_ms=1):
 
 
 class FakeStore(SelectionCalls):
-    """A client, with its stub, publisher and consumer, of a queue of three dead letters. A selector matches all."""
-
-    lost = False
+    """A client, with its stub and publisher, of a queue of three dead letters. A selector matches all."""
 
     def __init__(self):
         self.messages = dict(enumerate(map(letter, [b"a", b"b", b"c"])))
@@ -40,7 +35,6 @@ class FakeStore(SelectionCalls):
         """The positions that another consumer holds."""
         self.refused = set()
         self.copies = []
-        self._unread = []
 
     @property
     def bodies(self):
@@ -59,32 +53,11 @@ class FakeStore(SelectionCalls):
             raise NotStoredError(1, pb.Confirm(reason="the queue is full"))
         self.copies.append(message.body)
 
-    def consume(self, _queue, **_options):
-        self._unread = self._deliveries()
-        return self
-
     async def __aenter__(self):
         return self
 
     async def __aexit__(self, *_):
         pass
-
-    async def read(self):
-        unread, self._unread = self._unread, []
-        if not unread:
-            raise TimeoutError
-        return [Delivery(delivery, self) for delivery in unread]
-
-    def ack(self, number):
-        del self.messages[number]
-
-    def requeue(self, *_):
-        pass
-
-    unread = requeue
-
-    async def flush(self):
-        return True
 
     async def Find(self, _request, **_options):  # noqa: N802
         return pb.FindResponse(deliveries=self._deliveries())
@@ -107,7 +80,7 @@ class FakeStore(SelectionCalls):
         return await call(self)
 
     _inspect = _call
-    _open = _read = None
+    _open = _read = queues = None
 
     @asynccontextmanager
     async def _exclusive_access(self, _queue):
@@ -123,23 +96,11 @@ def store():
     return FakeStore()
 
 
-async def by_selector(store, limit):
-    await store.replay("failed", ALL, limit=limit)
+async def replay(store, limit):
+    await store.replay("failed", limit=limit)
 
 
-async def by_command(store, limit):
-    await Replay(store, "failed", PublishTarget()).run(limit)
-
-
-async def by_console(store, limit):
-    await HeadReplay(pb.QueueStatus(), PublishTarget(), limit).run(store, "failed", inf, 1)
-
-
-every_replay = pytest.mark.parametrize("replay", [by_selector, by_command, by_console])
-
-
-@every_replay
-async def test_letter_whose_copy_is_refused_stays(store, replay):
+async def test_letter_whose_copy_is_refused_stays(store):
     store.refused = {b"b"}
     with pytest.raises(NotStoredError):
         await replay(store, 3)
@@ -147,8 +108,7 @@ async def test_letter_whose_copy_is_refused_stays(store, replay):
     assert store.bodies == [b"b"]
 
 
-@every_replay
-async def test_letter_stays_until_its_copy_is_confirmed(store, replay):
+async def test_letter_stays_until_its_copy_is_confirmed(store):
     is_published, is_confirmed = asyncio.Event(), asyncio.Event()
 
     async def publish(_message):
@@ -165,50 +125,58 @@ async def test_letter_stays_until_its_copy_is_confirmed(store, replay):
     assert store.bodies == []
 
 
-@every_replay
-async def test_letters_beyond_the_limit_stay(store, replay):
+async def test_letters_beyond_the_limit_stay(store):
     await replay(store, 2)
     assert store.bodies == [b"c"]
 
 
-@every_replay
-async def test_message_that_is_not_a_dead_letter_stays(store, replay):
+async def test_message_that_is_not_a_dead_letter_stays(store):
     store.messages[2].ClearField("deaths")
-    with suppress(IncompleteError):
-        await replay(store, 3)
+    await replay(store, 3)
     assert store.bodies == [b"c"]
 
 
-async def test_replay_by_selector_does_not_erase_an_auto_delete_queue(store):
+async def test_replay_does_not_erase_an_auto_delete_queue(store):
     store.declaration.auto_delete = True
-    await by_selector(store, 1)
+    await replay(store, 1)
     assert store.bodies == [b"b", b"c"]
 
 
-async def test_replay_by_selector_copies_no_letter_that_a_consumer_holds(store):
+async def test_replay_copies_no_letter_that_a_consumer_holds(store):
     store.declaration.auto_delete = True  # so it has no exclusive access
     store.held = {1}
     with pytest.raises(UnavailableError, match="1 selected message is in use"):
-        await by_selector(store, 3)
+        await replay(store, 3)
     assert store.copies == []
     assert store.bodies == [b"a", b"b", b"c"]
 
 
-async def test_replay_by_selector_keeps_a_new_message_at_the_position_of_its_letter(store):
+async def test_replay_keeps_a_new_message_at_the_position_of_its_letter(store):
     async def publish(_message):
         store.messages[0] = letter(b"new", taken_ms=2)
 
     store.publish = publish
-    await by_selector(store, 1)
+    await replay(store, 1)
     assert store.bodies == [b"new", b"b", b"c"]
 
 
-async def test_console_copies_a_new_letter_at_the_position_of_a_replayed_one(store):
-    replay = HeadReplay(pb.QueueStatus(), PublishTarget(), 9)
-    await replay.run(store, "failed", inf, 1)
-    store.messages[0] = letter(b"new", taken_ms=2)
-    await replay.run(store, "failed", inf, 1)
-    assert store.copies == [b"a", b"b", b"c", b"new"]
+async def test_cancelled_replay_deletes_exactly_the_confirmed_letters(store):
+    async def publish(message):
+        if message.body == b"c":
+            asyncio.get_running_loop().call_soon(replaying.cancel)
+            await asyncio.Event().wait()
+
+    store.publish = publish
+    replaying = asyncio.create_task(replay(store, 3))
+    await asyncio.wait([replaying])
+    assert store.bodies == [b"c"]
+
+
+async def test_no_letter_overtakes_the_first_of_its_route(store):
+    store.refused = {b"a"}
+    with pytest.raises(NotStoredError):
+        await replay(store, 3)
+    assert store.copies == []
 
 
 async def test_count_deletes_nothing(store):
@@ -216,11 +184,22 @@ async def test_count_deletes_nothing(store):
     assert store.bodies == [b"a", b"b", b"c"]
 
 
-async def test_command_deletes_nothing_without_a_confirmation(store, monkeypatch):
-    monkeypatch.setattr(selected, "connect", lambda *_: store)
+@pytest.mark.parametrize("select", [ALL, None], ids=["selected", "all"])
+@pytest.mark.parametrize("answer", [None, "", "n\n"], ids=["no terminal", "end of input", "no"])
+def test_command_deletes_nothing_without_a_confirmation(store, monkeypatch, select, answer):
+    monkeypatch.setattr(purge, "connect", lambda *_: store)
+    monkeypatch.setattr(sys, "stdin", Mock(isatty=lambda: answer is not None, readline=lambda: answer))
     with pytest.raises(IncompleteError, match="nothing was deleted"):
-        await selected.purge_selected("failed", ALL, False, "store", None, Output.JSON)
+        purge.Purge("failed", select, "store", None, Output.JSON).run(is_confirmed=False)
     assert store.bodies == [b"a", b"b", b"c"]
+
+
+def test_command_deletes_after_a_confirmation(store, monkeypatch, capsys):
+    monkeypatch.setattr(purge, "connect", lambda *_: store)
+    monkeypatch.setattr(sys, "stdin", Mock(readline=lambda: "Yes\n"))
+    purge.Purge("failed", ALL, "store", None, Output.TABLE).run(is_confirmed=False)
+    assert "Permanently delete 3 messages from failed?" in capsys.readouterr().err
+    assert store.bodies == []
 
 
 @pytest.mark.parametrize(
