@@ -1,9 +1,12 @@
 """Publishers that wait for room in a full queue, beside a healthy one."""
 
 import asyncio
+from dataclasses import replace
 from secrets import token_hex
 
 import pytest
+from grpc import StatusCode
+from grpc.aio import AioRpcError, Metadata
 
 from forebay.client import (
     BackoffSettings,
@@ -16,6 +19,7 @@ from forebay.client import (
 )
 from forebay.client.store import room_wait
 from forebay.client.sync import SyncStore
+from forebay.pb.store.v1 import store_pb2 as pb
 from integration.cli.command import forebay
 from support.common.eventually import eventually
 
@@ -82,12 +86,14 @@ async def test_error_says_that_another_queue_has_the_message(queues):
 
 @pytest.mark.quick
 async def test_waiting_call_holds_up_no_other_and_survives_a_lost_confirm(queues, monkeypatch):
-    async def answer_twice(request, stub):
-        await call(request, stub)
-        return await call(request, stub)
+    async def lose_the_first_confirm(request, stub):
+        confirms = await call(request, stub)
+        if confirms[0].outcome == pb.OUTCOME_CONFIRMED:
+            raise AioRpcError(StatusCode.UNAVAILABLE, Metadata(), Metadata(), "connection reset")
+        return confirms
 
     call, store = room_wait._call, queues.store
-    monkeypatch.setattr(room_wait, "_call", answer_twice)
+    monkeypatch.setattr(room_wait, "_call", lose_the_first_confirm)
     waiting = asyncio.ensure_future(store.publish(queues.key, b"waits", wait_for_room=True))
     await queues.refusals()
     await store.publish(queues.healthy, b"bystander", exchange="", wait_for_room=True)
@@ -150,7 +156,44 @@ async def test_wait_ends_with_an_error_if_the_queues_are_unbound(queues):
     assert raised.value.may_arrive
 
 
-async def test_cancelled_wait_sends_nothing_more(queues):
+@pytest.mark.quick
+async def test_resent_messages_keep_their_numbers_among_messages_for_other_queues(queues):
+    shared, own = [b"1", b"3", b"5", b"7"], make_message(queues.healthy, b"own", exchange="")
+    messages = [each for message in queues.messages(shared) for each in (message, own)]
+    settings = replace(QUICK, batch_messages=8)
+    publishing = asyncio.ensure_future(queues.store.publish_many(messages, queues.key, 1, settings, wait_for_room=True))
+    await queues.refusals()
+    assert await queues.drain(publishing) == [b"a", b"b", *shared]
+    await publishing
+    assert await queues.bodies(queues.healthy) == [b"a", b"b", *(each.body for each in messages)]
+
+
+@pytest.mark.quick
+async def test_cancelled_send_does_not_confirm_a_message_that_waits(queues):
+    settings = replace(QUICK, batch_messages=1, window_messages=1)
+    async with queues.store.publisher(settings=settings, wait_for_room=True) as publisher:
+        settled = asyncio.ensure_future(publisher.settled(await publisher.send(queues.messages([b"waits"]))))
+        await queues.refusals()
+        sending = asyncio.ensure_future(publisher.send(queues.messages([b"withdrawn", b"unsent"])))
+        await eventually(lambda: publisher.next_number == 3)
+        sending.cancel()
+        await queues.refusals()
+        assert not settled.done()
+        assert await queues.drain(settled) == [b"a", b"b", b"waits"]
+
+
+async def test_attempts_are_spaced_by_the_backoff(queues):
+    settings = replace(QUICK, backoff=BackoffSettings(3600, 3600))
+    publishing = queues.store.publish_many(queues.messages([b"x"]), settings=settings, wait_for_room=True)
+    waiting = asyncio.ensure_future(publishing)
+    await eventually(lambda: "is full" in queues.store.problem)
+    for _ in range(10):
+        assert (await queues.store.queue(queues.small)).status.counters.refused == 1
+    waiting.cancel()
+    await asyncio.wait([waiting])
+
+
+async def test_cancelled_wait_leaves_no_problem_behind(queues):
     store = queues.store
     calls = store.publish(queues.key, b"x", wait_for_room=True)
     waiting = asyncio.gather(calls, store.publish_many(queues.messages([b"y"]), wait_for_room=True))
