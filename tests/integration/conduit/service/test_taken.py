@@ -148,7 +148,9 @@ async def test_late_discard_is_counted_but_changes_no_outcome(gateway, applicati
 
 
 @pytest.mark.parametrize("slow", [pb.SLOW_UNSPECIFIED, pb.SLOW_HOLD])
-async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(gateway, application, slow):
+async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(gateway, application, slow, monkeypatch):
+    # One request, as from a plain stub. Further parts would wait for the subscriber.
+    monkeypatch.setattr("forebay.client.conduitservice.batch_writer.SPLIT_BYTES", 1 << 30)
     subscription, publisher = await application.subscribe(URI, slow=slow), await application.publisher(URI)
     await publisher.deliver([b"first"])
     await anext(subscription)
