@@ -211,6 +211,50 @@ async def test_delayed_messages_are_deleted_and_held_ones_stay(queues, spec, sta
     assert queues.status("jobs").delayed == 0
 
 
+def in_place(place):
+    """Return the settings of a queue and its consumer, and the step with which its two messages come to wait there."""
+
+    def requeue(delay_ms=0):
+        return lambda _, worker: worker.session.settle(
+            [pb.Settlement(first=1, count=2, disposition=REQUEUE, delay_ms=delay_ms)]
+        )
+
+    def hold_back(live, worker):
+        for _, span in worker.session._consumer.outstanding.each():
+            live.dispatcher.redelivery.too_large(*live.core.backing.held([span]), hold_back=True)
+        worker.session._consumer.outstanding.take_all()
+
+    def isolate(live, worker):
+        live.dispatcher.redelivery.suspected(worker.session._consumer.outstanding.take_all(), 0)
+
+    return {
+        "redelivery": ({"redelivery_delay_ms": 5000, "max_redelivery_delay_ms": 5000}, {}, requeue()),
+        "backoff": ({}, {"backoff": True}, requeue()),
+        "requeue delay": ({}, {}, requeue(5000)),
+        "too large": ({}, {}, hold_back),
+        "suspected": ({"delivery_limit": 3}, {}, isolate),
+        "back": (
+            {"declared": True, "always_persistent": True, "lifts_delivery_limit": True},
+            {"backoff": False},
+            requeue(),
+        ),
+    }[place]
+
+
+@pytest.mark.parametrize("place", ["redelivery", "backoff", "requeue delay", "too large", "suspected", "back"])
+async def test_count_deletion_and_purge_reach_every_place_where_a_message_waits(queues, place):
+    spec, start, send_there = in_place(place)
+    await queues.open(jobs(**PLAIN, **spec))
+    await send(queues, "a1 a2 a3")
+    worker = queues.worker(credit=2, **start)
+    await worker.expect("a1 a2")
+    send_there(queues.jobs.live, worker)
+    assert await delete(queues, "a1 a2", dry_run=True) == (2, 0)
+    assert await delete(queues, "a1") == (1, 0)
+    assert await queues.jobs.purge() == 2
+    assert queues.status("jobs").messages == 0
+
+
 async def test_many_delayed_messages_are_searched_once_for_several_pages(queues, monkeypatch):
     for module in ("search", "deletion"):
         monkeypatch.setattr(f"forebay.store.queueing.selection.{module}.PAGE_MESSAGES", 1)

@@ -7,6 +7,7 @@ import pytest
 
 from forebay.common.errors import UnavailableError
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 from support.store.simulation.network import API
 from support.store.simulation.world import simulate
@@ -48,6 +49,21 @@ def test_get_returns_no_message_that_has_expired_meanwhile():
         await reconnect(world, 10)
         assert not (await world.on(primary, source.get(10))).deliveries
         assert len(await world.contents("plain")) == 3
+
+    simulate(run, mirrors=1)
+
+
+def test_polling_client_stops_waiting_when_its_queue_dismisses_it():
+    async def run(world):
+        primary = await alone(world)
+        await cut_off(world, primary)
+        source, holder = primary.hub.queue("source"), Consumer("polling")
+        polling = asyncio.ensure_future(world.on(primary, source.deliver_one(holder)))
+        await asyncio.sleep(1)
+        assert not polling.done()
+        primary.context.run(source.live.dispatcher.dismiss_all, UnavailableError("dismissed"))
+        await asyncio.wait_for(polling, 1)
+        assert not holder.batch
 
     simulate(run, mirrors=1)
 
