@@ -83,7 +83,8 @@ async def get_messages(queue: str, limit: int, address: str, tls: Path | None, o
     """Print up to `limit` ready messages of a queue, and then acknowledge them. Raises `IncompleteError`."""
     async with connect(address, tls) as store:
         status = (await store.queue(queue)).status
-        if not (count := min(limit, 0 if status.paused else status.ready)):
+        available = 0 if status.paused else status.ready
+        if not (count := limit if status.claimed_by else min(limit, available)):  # A claim refuses with its remedy.
             _print_all([], output)
             return
         if status.declaration.auto_delete and not status.consumers:

@@ -54,10 +54,8 @@ async def replay_messages(
         except NotStoredError as error:
             if error.confirm.outcome != pb.OUTCOME_UNROUTED:
                 raise
-            raise IncompleteError(
-                f"a message stays in {queue}, because its queue is missing, or is not bound to its routing key",
-                "Bind it, or choose another target with --to-queue, --to or --all-queues.",
-            ) from None
+            remedy = "Bind it, or choose another target with --to-queue, --to or --all-queues."
+            raise IncompleteError(str(error), remedy) from None
         finally:
             if output is Output.JSON:
                 print_json({"replayed": totals.done})

@@ -31,6 +31,8 @@ from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 MAX_COUNT = 1000
 """Maximum number of matches in one response, which a replay publishes before it deletes them."""
 RETRY_SECONDS = 30.0
+INTERRUPT_SECONDS = 1.0
+"""Seconds that the copies in flight get to be confirmed when a replay is cancelled."""
 RELEASE_SECONDS = 1.0
 """Seconds that a replay waits for the Store to end its exclusive access."""
 
@@ -303,7 +305,13 @@ async def _publish_copies(
     """Publish the copy of each letter, and add the letter to `confirmed` once it is. Return the first error."""
 
     async def publish(letter: pb.Delivery, copy: pb.Message) -> None:
-        await publisher.publish(copy)
+        try:
+            await publisher.publish(copy)
+        except NotStoredError as error:
+            if not (copy.only_queue and error.confirm.outcome == pb.OUTCOME_UNROUTED):
+                raise
+            reason = f"queue {copy.only_queue!r} is missing, or not bound to the routing key {copy.address!r}"
+            raise NotStoredError(1, pb.Confirm(outcome=pb.OUTCOME_UNROUTED, reason=reason)) from None
         confirmed.append(letter)
 
     batches: list[list[tuple[pb.Delivery, pb.Message]]] = [[]]
@@ -312,6 +320,13 @@ async def _publish_copies(
         if probes.is_probe(copy):
             batches.append([])
     for batch in batches:
-        if error := next(filter(None, await asyncio.gather(*starmap(publish, batch), return_exceptions=True)), None):
-            return error
+        publishing = asyncio.gather(*starmap(publish, batch), return_exceptions=True)
+        try:
+            if error := next(filter(None, await shielded(publishing)), None):
+                return error
+        except asyncio.CancelledError:
+            await asyncio.wait([publishing], timeout=INTERRUPT_SECONDS)
+            raise
+        finally:
+            publishing.cancel()
     return None
