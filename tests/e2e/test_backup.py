@@ -92,6 +92,6 @@ async def test_deleted_queues_are_listed_then_reattached_or_purged(source: Clust
         source.until_ready()
         assert await detached() == {"wanted": 5, "unwanted": 5}
         await plugin(source, "detached", "reattach", "store/main", "wanted", "--to", "renamed")
-        await plugin(source, "detached", "purge", "store/main", "unwanted")
+        await plugin(source, "detached", "purge", "store/main", "unwanted", "--yes")
         assert await detached() == {}
         assert await take(channel, "renamed") == numbered(5)

@@ -261,7 +261,7 @@ async def test_viewer_runs_the_commands_that_only_show(services, line):
 @pytest.mark.parametrize(
     ("role", "line", "method"),
     [
-        ("viewer", "store get shown", "Get"),
+        ("viewer", "store consume shown", "Consume"),
         ("viewer", "store browse shown", "Browse"),
         ("viewer", "outfeed pause east", "Pause"),
         ("viewer", f"announcer announce {HASH}", "Announce"),
@@ -269,7 +269,7 @@ async def test_viewer_runs_the_commands_that_only_show(services, line):
         ("viewer", "conduit sub /orders/** --limit 1", "Attach"),
         ("receiver", "outfeed offer ARTICLE", "Offer"),
         ("receiver", "conduit subscriptions delete orders", "DeleteSubscription"),
-        ("sender", "store purge shown", "Purge"),
+        ("sender", "store purge shown --yes", "Purge"),
         ("sender", "router trace", "Trace"),
     ],
 )

@@ -80,7 +80,8 @@ async def test_detached_data_can_be_reattached_under_another_name_or_purged(popu
     await populated.command("detached", "reattach", "orders", "--to", "sales", "--swap")
     await populated.restart()
     assert "reattach it" in (await populated.command("detached", "list")).out
-    assert "Purged 2 messages" in (await populated.command("detached", "purge", "sales")).out
+    assert "To delete 2 messages" in (await populated.command("detached", "purge", "sales", status=1)).err
+    assert "Purged 2 messages" in (await populated.command("detached", "purge", "sales", "--yes")).out
     assert 'forebay_detached_purged_messages_total{reason="command"} 2.0' in await populated.page("metrics")
     await assert_delivers(populated, "sales")
 
@@ -120,7 +121,7 @@ async def test_immutable_field_edited_while_stopped_is_rejected_until_data_is_pu
     assert await populated.workload.depths() == {"orders": 10}
     await populated.apply(only=["service"])
     assert "detached purge" in (await populated.apply(status=1)).out
-    await populated.command("detached", "purge", "orders")
+    await populated.command("detached", "purge", "orders", "--yes")
     assert not await populated.refused()
     assert await populated.workload.depths() == {"orders": 0}
 

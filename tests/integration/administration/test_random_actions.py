@@ -195,7 +195,9 @@ class Administrator:
         """Bring back and deliver all that is retained, and compare it with what was confirmed."""
         deployment, workload, purged = self.deployment, self.workload, 0
         if self.random.random() < 0.2 and (detached := await deployment.detached()):
-            purged = (await deployment.command("detached", "purge", detached[0]["id"], "-o", "json")).json()["messages"]
+            purged = (await deployment.command("detached", "purge", detached[0]["id"], "--yes", "-o", "json")).json()[
+                "messages"
+            ]
         self.configure(NAMES)
         await deployment.apply()
         await workload.drain()

@@ -40,10 +40,12 @@ async def test_purge_deletes_all_entries_of_a_stopped_service_and_is_idempotent(
     async with connect(valkey.url) as spill:
         for spool in await fill_spools(spill, "a", "b"):
             await spool.release()
-    result = await forebay("spill", "purge", "outfeed", "uid", "--url", valkey.url)
+    unconfirmed = await forebay("spill", "purge", "outfeed", "uid", "--url", valkey.url)
+    assert "To delete 2 backlogs of the outfeed uid, add --yes." in unconfirmed.err
+    result = await forebay("spill", "purge", "outfeed", "uid", "--yes", "--url", valkey.url)
     assert (result.status, result.out) == (0, "2 owners with 20 entries deleted\n")
     assert await valkey.command("DBSIZE") == 0
-    again = await forebay("spill", "purge", "outfeed", "uid", "--url", valkey.url, "--output", "json")
+    again = await forebay("spill", "purge", "outfeed", "uid", "--yes", "--url", valkey.url, "--output", "json")
     assert (again.status, again.json()) == (0, {"owners": 0, "entries": 0, "bytes": 0})
 
 
@@ -51,10 +53,10 @@ async def test_purge_reads_the_url_from_a_file_and_never_prints_the_password(val
     await valkey.command("ACL", "SETUSER", "feeder", "on", ">hush", "~*", "+@all")
     file = tmp_path / "url"
     file.write_text(valkey.url.replace("//", "//feeder:hush@") + "\n")
-    done = await forebay("spill", "purge", "outfeed", "uid", "--url-file", file)
+    done = await forebay("spill", "purge", "outfeed", "uid", "--yes", "--url-file", file)
     assert (done.status, done.out) == (0, "there is nothing to delete\n")
     file.write_text(valkey.url.replace("//", "//feeder:other@"))
-    refused = await forebay("spill", "purge", "outfeed", "uid", "--url-file", file)
+    refused = await forebay("spill", "purge", "outfeed", "uid", "--yes", "--url-file", file)
     assert refused.status == 1
     assert "Redis rejects this user or its password" in refused.err
     assert "other" not in refused.out + refused.err
@@ -63,7 +65,7 @@ async def test_purge_reads_the_url_from_a_file_and_never_prints_the_password(val
 async def test_purge_refuses_to_delete_the_entries_of_a_running_service(valkey):
     async with connect(valkey.url) as spill:
         await fill_spools(spill, "a")
-        arguments = ("spill", "purge", "outfeed", "uid", "--url", valkey.url, "--wait", "0.5")
+        arguments = ("spill", "purge", "outfeed", "uid", "--yes", "--url", valkey.url, "--wait", "0.5")
         result = await forebay(*arguments, within=120, patch=LONG_CONNECT_TIMEOUT)
         assert result.status == 1
         assert "the service is still running: stop it first" in result.err
@@ -71,14 +73,14 @@ async def test_purge_refuses_to_delete_the_entries_of_a_running_service(valkey):
 
 
 async def test_purge_exits_with_status_3_when_redis_is_unavailable():
-    result = await forebay("spill", "purge", "outfeed", "uid", "--url", "redis://127.0.0.1:1", "--wait", "0.5")
+    result = await forebay("spill", "purge", "outfeed", "uid", "--yes", "--url", "redis://127.0.0.1:1", "--wait", "0.5")
     assert result.status == 3
     assert "Redis did not become available within 0.5 s" in result.err
 
 
 @pytest.mark.parametrize("fault", ["outage", "lost lease"])
 async def test_interrupted_purge_exits_with_status_3_and_can_be_repeated(valkey, fault):
-    arguments = ("spill", "purge", "outfeed", "uid", "--url", valkey.url, "--wait", "100")
+    arguments = ("spill", "purge", "outfeed", "uid", "--yes", "--url", valkey.url, "--wait", "100")
     meta = "forebay:{outfeed/uid/a}:meta"
 
     async def purge_holds_the_first_lease():
@@ -106,6 +108,6 @@ async def test_interrupted_purge_exits_with_status_3_and_can_be_repeated(valkey,
 
 @pytest.mark.parametrize("options", [(), ("--url", "redis://r.example", "--url-file", "url")])
 async def test_purge_requires_exactly_one_of_url_and_url_file(options):
-    result = await forebay("spill", "purge", "outfeed", "uid", *options)
+    result = await forebay("spill", "purge", "outfeed", "uid", "--yes", *options)
     assert result.status == 2
     assert "exactly one of --url and --url-file" in result.err

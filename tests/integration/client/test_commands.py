@@ -12,9 +12,8 @@ from decimal import Decimal
 import pytest
 
 from forebay.cli.status.report import DEFAULT_ADDRESSES, summarize
-from forebay.cli.store import replay
 from forebay.client import NotStoredError, Publisher, Store, make_message
-from forebay.client.store.target import PublishTarget
+from forebay.client.store import selection
 from forebay.pb.config.v1 import config_pb2
 from support.common.commands import run_command
 from support.common.environment import FOREBAY
@@ -71,13 +70,13 @@ async def test_replay_stops_at_an_unrouted_message_without_using_up_its_delivery
 ):
     await dead_letter(broker, 4)
     monkeypatch.setattr(
-        replay,
+        selection,
         "replayed_message",
         lambda letter, *_, **__: make_message("gone" if letter.body == b"2" else "jobs", letter.body),
     )
     async with Store.connect(shared_store.address) as store:
         with pytest.raises(NotStoredError, match="gone"):
-            await replay.Replay(store, "failed", PublishTarget()).run(None)
+            await store.replay("failed")
     assert [(each.message.body, each.deliveries) for each in broker.browse("failed")] == [(b"2", 0), (b"3", 0)]
     assert bodies(broker, "jobs") == [b"0", b"1"]
 
@@ -108,17 +107,17 @@ async def letters_with_own_keys(broker, count):
 @pytest.mark.usefixtures("orders")
 async def test_replay_does_not_wait_for_each_routing_key(shared_store, broker, monkeypatch):
     keys = await letters_with_own_keys(broker, 600)
-    publish, batches = replay.Replay._publish, []
+    publish, confirmed, confirmed_before = Publisher.publish, [], []
 
-    def counting(self, batch, publisher):
-        batches.append(len(batch))
-        return publish(self, batch, publisher)
+    async def counting(self, message):
+        confirmed_before.append(len(confirmed))
+        confirmed.append(await publish(self, message))
 
-    monkeypatch.setattr(replay.Replay, "_publish", counting)
+    monkeypatch.setattr(Publisher, "publish", counting)
     async with Store.connect(shared_store.address) as store:
-        await replay.Replay(store, "letters", PublishTarget()).run(None)
+        await store.replay("letters")
     assert bodies(broker, "orders") == keys
-    assert len(batches) < 100
+    assert len(set(confirmed_before)) < 100
 
 
 @pytest.mark.usefixtures("orders")
@@ -150,17 +149,15 @@ async def test_interrupted_replay_neither_loses_nor_duplicates_dead_letters(shar
         return outcome
 
     monkeypatch.setattr(Publisher, "publish", interrupted)
-    monkeypatch.setattr(replay, "INTERRUPT_SECONDS", 60)
+    monkeypatch.setattr(selection, "INTERRUPT_SECONDS", 60)
     async with Store.connect(shared_store.address) as store:
-        moving = replay.Replay(store, "failed", PublishTarget())
-        running = asyncio.create_task(moving.run(None))
+        running = asyncio.create_task(store.replay("failed"))
         await asyncio.wait([running])
     assert running.cancelled()
     assert bodies(broker, "limited") + bodies(broker, "failed") == [b"%d" % number for number in range(20)]
-    assert moving.replayed == len(bodies(broker, "limited"))
 
 
-async def test_replay_stops_at_a_message_that_is_not_a_dead_letter(forebay, broker):
+async def test_replay_skips_a_message_that_is_not_a_dead_letter(forebay, broker):
     await dead_letter(broker, 2)
     broker.publish("failed", b"direct")
     result = await forebay("store", "replay", "failed")

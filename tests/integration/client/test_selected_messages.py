@@ -98,15 +98,15 @@ async def test_replay_publishes_no_copy_of_a_message_that_a_client_holds(store):
     assert await ids(store, "jobs") == ""
 
 
-async def test_command_refuses_to_replay_a_paused_queue(server, store):
+async def test_command_replays_a_paused_queue(server, store):
     server.queues["failed"]["pause"] = True
     await server.applied()
     result = await forebay("store", "replay", "failed", "--address", server.address)
-    assert (result.status, "failed is paused" in result.err) == (1, True)
+    assert result.out == "6 messages replayed from failed\n"
 
 
 async def test_replay_into_its_own_queue_ends(store, monkeypatch):
-    monkeypatch.setattr("forebay.client.store.selection.REPLAY_MESSAGES", 2)
+    monkeypatch.setattr("forebay.client.store.selection.MAX_COUNT", 2)
     assert await store.replay("failed", Selector(headers={"half": "0"}), to_queue="failed") == 3
     assert await ids(store, "failed") == "m3 m4 m5 m0 m1 m2"
 
@@ -179,7 +179,7 @@ async def test_commands_count_before_they_delete(server, store):
     assert [each["message_id"] for each in found] == ["m0", "m2"]
     counted = await run("purge", "failed", "--error", "stock")
     assert (counted.status, counted.out, "add --yes" in counted.err) == (1, "3 messages selected in failed\n", True)
-    for careless in (["--id", ""], ["--error", ""], []):
+    for careless in (["--id", ""], ["--error", ""]):
         assert (await run("purge", "failed", *careless, "--yes")).status == 2
     assert (await run("purge", "failed", "--error", "stock", "--yes")).out == "3 messages removed from failed\n"
     unrouted = await run("replay", "failed", "--id", "m2", "--to-queue", "absent")

@@ -4,10 +4,9 @@ import asyncio
 import json
 
 import pytest
-from forebay.cli.store.replay import Replay
 
 from forebay.cli.options import Output
-from forebay.cli.store import topology, views
+from forebay.cli.store import consume, selected, topology, views
 from forebay.client import ArgumentError, FailedPreconditionError, NotStoredError, Store
 from forebay.client.store.target import PublishTarget
 from forebay.client.sync import SyncStore
@@ -77,9 +76,9 @@ async def test_replay_keeps_properties_and_uses_the_former_exchange_unless_redir
     async with store.consume("jobs") as jobs:
         (await jobs.read())[0].reject()
     await eventually(lambda: anext(store.browse("dead"), None))
-    await Replay(store, "dead", PublishTarget(to)).run(None)
+    await selected.replay_messages("dead", None, PublishTarget(to), False, None, address, None, Output.JSON)
     capsys.readouterr()
-    await views.get_messages(queue, 9, address, None, Output.JSON)
+    await consume.get_messages(queue, 9, address, None, Output.JSON)
     [found] = json.loads(capsys.readouterr().out)
     assert (found.get("exchange"), found["message_id"], found["correlation_id_base64"]) == (exchange, "7", "/w==")
 
@@ -113,7 +112,9 @@ async def test_listing_follows_page_tokens(store, monkeypatch):
 
 
 async def test_dead_letters_that_were_set_aside_are_listed_and_resent(store, address, capsys):
-    await store.declare_queue("brief", arguments={"x-dead-letter-exchange": "amq.direct", "x-message-ttl": 0})
+    await store.declare_queue(
+        "brief", arguments={"x-queue-type": "classic", "x-dead-letter-exchange": "amq.direct", "x-message-ttl": 0}
+    )
     for body in "ab":
         await store.publish("brief", body, exchange="")
 

@@ -11,7 +11,7 @@ from forebay.client.store.publisher import Publisher
 from forebay.common.errors import ForebayError
 from forebay.console.forms import Form
 from forebay.console.kind import Call, Caution
-from forebay.console.kinds import messages
+from forebay.console.kinds import messages, selected_messages
 from forebay.console.model import Item
 from forebay.console.session import Session
 from forebay.console.source import Endpoint, Ref
@@ -27,8 +27,7 @@ QUEUES = {"jobs": {}, "dead": {"deliveryLimit": 2}}
 
 @pytest.fixture(autouse=True)
 def long_replay_timeouts(monkeypatch):
-    monkeypatch.setattr(messages, "DELIVERY_SECONDS", 120)
-    monkeypatch.setattr(messages, "REPLAY_SECONDS", 120)
+    monkeypatch.setattr(selected_messages, "REPLAY_SECONDS", 120)
 
 
 @pytest.fixture
@@ -60,37 +59,37 @@ async def test_failed_replays_do_not_use_up_the_delivery_limit(call, store):
     await dead_letter(store, b"a", "unbound")
     for _ in range(2):
         with pytest.raises(ForebayError, match="no queue is bound"):
-            await messages.replay(call)
+            await selected_messages.replay(call)
     assert await contents(store, "dead") == [(b"a", 0)]
 
 
-async def test_the_message_that_ends_a_replay_does_not_count_as_delivered(call, store):
+async def test_message_that_a_replay_skips_does_not_count_as_delivered(call, store):
     await dead_letter(store, b"a", "jobs")
     await store.publish("dead", b"other")
-    assert await messages.replay(call) == "Replayed: 1. Remaining: 1, because the next message is not a dead letter."
+    assert await selected_messages.replay(call) == "Replayed: 1. Not dead letters: 1."
     assert await contents(store, "dead") == [(b"other", 0)]
 
 
-async def test_replay_that_reaches_a_limit_says_how_many_remain(call, store, monkeypatch):
+async def test_replay_that_reaches_a_limit_says_so(call, store, monkeypatch):
     for body in (b"a", b"b", b"c"):
         await dead_letter(store, body, "jobs")
-    monkeypatch.setattr(messages, "MAX_REPLAY", 1)
-    notice = await messages.replay(call)
+    monkeypatch.setattr(selected_messages, "MAX_REPLAY", 1)
+    notice = await selected_messages.replay(call)
     assert isinstance(notice, Caution)
-    assert notice.startswith("Replayed: 1. Remaining: 2, because one replay takes at most")
+    assert notice == "Replayed: 1. More may match. Replay again."
 
 
 async def test_replay_names_a_consumer_that_holds_the_dead_letters(call, store):
     await dead_letter(store, b"a", "jobs")
     async with store.consume("dead") as consumer:
         await consumer.read()
-        with pytest.raises(ForebayError, match="a consumer is reading dead"):
-            await messages.replay(call)
+        with pytest.raises(ForebayError, match="consumer"):
+            await selected_messages.replay(call)
 
 
 async def test_dead_letters_of_a_removed_queue_are_replayed_to_another(call, store):
     await dead_letter(store, b"a", "unbound")
-    assert await messages.replay(call._replace(form=Form({"to": "jobs"}))) == "Replayed: 1."
+    assert await selected_messages.replay(call._replace(form=Form({"to": "jobs"}))) == "Replayed: 1."
     assert await contents(store, "jobs") == [(b"a", 0)]
 
 
@@ -105,7 +104,7 @@ async def test_a_restart_during_a_replay_duplicates_nothing(server, call, store,
         await dead_letter(store, body, "jobs")
     republish = Publisher.publish
     monkeypatch.setattr(Publisher, "publish", republish_and_restart)
-    assert (await messages.replay(call)).startswith("Replayed: 2.")
+    assert (await selected_messages.replay(call)).startswith("Replayed: 2.")
     assert await contents(store, "jobs") == [(b"a", 0), (b"b", 0)]
     assert await contents(store, "dead") == []
 
@@ -147,6 +146,6 @@ async def test_replay_publishes_in_batches_and_keeps_the_order(call, store, monk
     in_flight = most = 0
     publish = Publisher.publish
     monkeypatch.setattr(Publisher, "publish", count_and_publish)
-    assert await messages.replay(call) == "Replayed: 20."
+    assert await selected_messages.replay(call) == "Replayed: 20."
     assert most > 1
     assert await contents(store, "jobs") == [(body, 0) for body in bodies]

@@ -251,8 +251,8 @@ async def test_console_replay_requeues_dead_letters_and_leaves_other_messages(pa
     await eventually(arrived)
     await store.publish("rejects", b"not a dead letter")
     await page.goto("/r/StoreQueue/default/rejects")
-    await act(page, "Replay dead letters")
-    await expect(page.locator("#notice.warning")).to_contain_text("Replayed: 2. Remaining: 1")
+    await act(page, "Replay")
+    await expect(page.locator("#notice.warning")).to_contain_text("Replayed: 2. Not dead letters: 1")
     replayed = [(each.message.body, dict(each.message.headers)) for each in await store.get("jobs", 9)]
     assert replayed == [(b"one", {"a": "b"}), (b"two", {"a": "b"})]
     assert [each.message.body for each in await store.get("rejects", 9)] == [b"not a dead letter"]

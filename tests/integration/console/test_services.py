@@ -149,7 +149,7 @@ async def test_the_dead_letters_of_a_shovel_are_replayed_through_it(deployment, 
     await console.sees(page("Shovel", "mover"), "MessagesDeadLettered", "Total dead-lettered 1")
     office.queue("out", bindings=["in.#"])
     await office.applied()
-    await console.sees(page("StoreQueue", "dead"), "Replay dead letters")
+    await console.sees(page("StoreQueue", "dead"), "Replay")
     assert "Replayed: 1." in (await console.submit(f"{page('StoreQueue', 'dead')}/replay"))[1]
     [moved] = await messages(office, "out", 1)
     assert (moved.address, moved.body, dict(moved.headers)) == ("in.north", b"sale", {"k": "v", "x-shovel-hops": "1"})

@@ -110,7 +110,7 @@ async def test_edits_outlast_a_reconciliation_and_can_be_undone(site, namespace)
     site.kubectl("annotate", "conduitnode/press", f"{annotations.PAUSED}=true")
     for command in "stop conduitnode/press", "suspend compaction/merge", "pause compaction/merge":
         await site.run(*command.split())
-    for command in "backup-now nightly", "purge-now one", "purge-now two":
+    for command in "backup-now nightly", "purge-now one --yes", "purge-now two --yes":
         await site.run(*command.split())
     request = site.annotation("scheduledbackup/nightly", annotations.BACKUP_NOW)
 

@@ -8,6 +8,7 @@ from grpc.aio import AioRpcError
 
 from forebay.client import OutfeedClient
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from integration.cli.command import forebay
 from integration.outfeed_service.waiting import wait_for_dead_letters
 from support.common.eventually import eventually
 from support.outfeed.corpus import synthetic
@@ -115,6 +116,8 @@ async def test_purged_dead_letters_free_their_bodies_and_stay_purged_after_a_cra
     await outfeed.offer(synthetic(5, 500))
     letters = await wait_for_dead_letters(outfeed, "west", 5)
     async with OutfeedClient.connect(outfeed.address) as client:
+        unconfirmed = await forebay("outfeed", "purge-dead-letters", "west", "--address", outfeed.address)
+        assert "To delete 5 dead letters of west, add --yes." in unconfirmed.err
         assert await client.purge_dead_letters("west", reason="another") == 0
         assert await client.purge_dead_letters("west", letters[0].message_id) == 1
         assert await dead_letters(outfeed) == letters[1:]

@@ -4,12 +4,12 @@ import asyncio
 
 import pika
 import pytest
-from forebay.cli.store.replay import Replay, replay_messages
 
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.store.login import logged_in
-from forebay.client import InvalidArgumentError, Message, NotStoredError, Store
+from forebay.cli.store.selected import replay_messages
+from forebay.client import InvalidArgumentError, Message, Store
 from forebay.client.store.target import PublishTarget
 from integration.shovel.conftest import bodies, depth, messages, numbered, publish, until_depth
 from support.common.eventually import eventually
@@ -28,9 +28,8 @@ async def reject_all(store, queue, count):
             (await anext(aiter(consumer))).reject()
 
 
-async def replay(server, queue, target=None, **options):
-    async with server.client() as store:
-        await Replay(store, queue, target or PublishTarget(), **options).run(None)
+async def replay(server, queue, target=None, *, all_queues=False):
+    await replay_messages(queue, None, target or PublishTarget(), all_queues, None, server.address, None, Output.JSON)
 
 
 @pytest.mark.parametrize("mover", ["shovel", "dead letter", "replay"])
@@ -157,7 +156,7 @@ async def test_replay_reaches_an_addressee_but_not_an_observer(deployment):
     await publish(server, [b"dose"])
     async with connect_mqtt(server.mqtt_port) as client:
         await client.subscribe("#", 1)
-        with pytest.raises(NotStoredError, match="no queue is bound"):
+        with pytest.raises(IncompleteError, match="no queue is bound"):
             await replay(server, "in", PublishTarget(address="pump"))
         await client.subscribe("pump", 1)
         await replay(server, "in", PublishTarget(address="pump"))
@@ -256,5 +255,5 @@ async def test_replay_distinguishes_a_chosen_virtual_host_from_the_default(deplo
             await reject_all(store, "jobs", 1)
     await until_depth(server, f"{host}::dead".removeprefix("/::"), 1)
     with logged_in("", "shop"):
-        await replay_messages(f"{host}::dead", target, False, None, server.address, None, Output.JSON)
+        await replay_messages(f"{host}::dead", None, target, False, None, server.address, None, Output.JSON)
     assert [name for name in ("jobs", "shop::jobs") if await depth(server, name)] == [expected]

@@ -147,7 +147,7 @@ async def test_the_operators_jobs_reach_a_hosted_server_with_certificates(secret
         (location,) = parse_locations(parser.parse_args(["--uid", "uid", *arguments]))
         assert await asyncio.to_thread(job_owners, location) == ["peer"]
         program = Path(sys.executable).with_name("forebay")
-        purge = await asyncio.create_subprocess_exec(program, "spill", "purge", "outfeed", "uid", *arguments)
+        purge = await asyncio.create_subprocess_exec(program, "spill", "purge", "outfeed", "uid", "--yes", *arguments)
         assert await purge.wait() == 0
         assert await valkey.command("KEYS", "*") == []
 

@@ -115,11 +115,11 @@ async def test_status_commands_show_queue_and_store_state(store):
     assert sorted(rows) == ["few", "jobs", "orders", "rejects"]
     assert (rows["orders"]["state"], rows["orders"]["ready"]) == ("running", 1)
     assert "orders" in (await store("queues")).out
-    assert "Internal state" in (await store("queue", "jobs")).out
+    assert "Forebay" in (await store("queue", "jobs")).out
     status = (await store("status", "--output", "json")).json()
     assert status["disk_free"] > 0
     assert status["alarms"] == []
-    assert (await store("purge", "orders")).out == "1 message removed from orders\n"
+    assert (await store("purge", "orders", "--yes")).out == "1 message removed from orders\n"
 
 
 async def test_interrupted_consumer_leaves_its_messages_in_the_queue(store, command):

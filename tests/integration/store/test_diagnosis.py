@@ -7,7 +7,7 @@ import socket
 import pika
 import pytest
 
-from forebay.cli.store.views import progress_row, queue_row
+from forebay.cli.store.views import consumer_row, queue_row
 from forebay.common.errors import NotFoundError
 from support.common.eventually import eventually
 from support.store.server import run_store
@@ -33,7 +33,7 @@ async def test_consumer_keeps_the_name_that_it_was_given(server):
     async with server.client() as store, store.consume("jobs", consumer="billing") as consumer:
         await store.publish("jobs", b"job")
         await consumer.read()
-        assert [progress_row(each)[0] for each in (await store.queue("jobs")).consumers] == ["billing"]
+        assert [consumer_row(each)[0] for each in (await store.queue("jobs")).consumers] == ["billing"]
 
 
 async def test_consumer_and_connection_show_what_they_have_done(server):
@@ -50,10 +50,10 @@ async def test_consumer_and_connection_show_what_they_have_done(server):
             return status if status.unacked == 3 else None
 
         status = await eventually(settled)
-        assert progress_row(status)[:-1] == (
-            *(f"{socket.gethostname()}:{os.getpid()}", status.peer),
-            *(2, 1, hung.position, "job-3"),
-        )
+        assert consumer_row(status)[:2] == (f"{socket.gethostname()}:{os.getpid()}", status.peer)
+        assert (status.acked, status.failed) == (2, 1)
+        assert (status.oldest.position, status.oldest.message_id) == (hung.position, "job-3")
+        assert status.seconds_per_message > 0
         assert status.oldest.seconds > 0
         [connection] = [each async for each in store.connections()]
         assert (connection.published, connection.delivered, connection.unacked) == (6, 6, 3)

@@ -160,12 +160,13 @@ async def test_replay_keeps_a_new_message_at_the_position_of_its_letter(store):
     assert store.bodies == [b"new", b"b", b"c"]
 
 
-async def test_cancelled_replay_deletes_exactly_the_confirmed_letters(store):
+async def test_cancelled_replay_deletes_exactly_the_confirmed_letters(store, monkeypatch):
     async def publish(message):
         if message.body == b"c":
             asyncio.get_running_loop().call_soon(replaying.cancel)
             await asyncio.Event().wait()
 
+    monkeypatch.setattr("forebay.client.store.selection.INTERRUPT_SECONDS", 0)
     store.publish = publish
     replaying = asyncio.create_task(replay(store, 3))
     await asyncio.wait([replaying])

@@ -9,14 +9,14 @@ def job(spill, uid=UID, kind="Outfeed"):
 def test_purge_job_command_names_the_service_kind_and_uid():
     built = job(external_spill())
     assert container([built], "Job")["command"] == [
-        *("forebay", "spill", "purge", "outfeed", UID),
+        *("forebay", "spill", "purge", "outfeed", UID, "--yes"),
         *("--url", "redis://redis.example:6379/0"),
     ]
 
 
 def mounted(spill):
     built = job(spill)
-    assert container([built], "Job")["command"][5:] == ["--url-file", "/etc/forebay/spill/url"]
+    assert container([built], "Job")["command"][6:] == ["--url-file", "/etc/forebay/spill/url"]
     (volume,) = [each for each in built["spec"]["template"]["spec"]["volumes"] if "secret" in each]
     return volume["secret"]["secretName"], volume["secret"]["items"]
 

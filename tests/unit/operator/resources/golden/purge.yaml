@@ -44,6 +44,7 @@ spec:
         - purge
         - outfeed
         - 7d3f1e52-6f0a-4c1b-9a57-0f6c2b9d4e11
+        - --yes
         - --url-file
         - /etc/forebay/spill/url
         volumeMounts:
