@@ -14,6 +14,7 @@ from multiprocessing.connection import Connection
 import pytest
 
 from support.mutation import switches
+from support.suite.isolation import isolate, network_need
 
 
 @dataclass
@@ -74,6 +75,8 @@ class Forking:
                 os._exit(0)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         os.setpgid(0, 0)
+        if not network_need(session.config):
+            isolate()  # Another fork may be running the same test, which can have a fixed port.
         self._connection = Connection(descriptors[0])
         self._connection.send(os.getpid())
         tests, tempfile.tempdir, variables = self._connection.recv()

@@ -2,12 +2,14 @@
 
 import os
 import signal
+import socket
 import subprocess
 import sys
 
 import pytest
 
 from support.common.environment import TESTS
+from support.common.prerequisites import missing
 from support.mutation.__main__ import BYTE_CODE
 
 pytestmark = pytest.mark.long("starts pytest many times; the mutants and their switches have quick tests")
@@ -190,3 +192,17 @@ def test_interruption_tears_down_the_running_test(project):
         process.send_signal(signal.SIGTERM)
         assert process.communicate(timeout=30)[0].endswith("Interrupted.\n")
     assert (project.root / "stopped").exists()
+
+
+def test_trial_can_use_a_port_that_is_busy_outside_it(project):
+    if os.geteuid():
+        missing("a network namespace may need root")
+    with socket.create_server(("127.0.0.1", 0)) as busy:
+        test = f"""
+def test_add():
+    import socket
+    socket.create_server({busy.getsockname()}).close()
+    server.add(log := [])
+    assert log
+"""
+        assert CAUGHT in project.mutate(APPEND, test, "--quick-tests", TEST_FILE)
