@@ -61,6 +61,7 @@ def test_worker_example_passes_its_own_tests(tree):
     run(tree / "examples/worker", sys.executable, "-m", "pytest")
 
 
+@pytest.mark.long("a further release of the demo that `make run` runs")
 def test_pipeline_demo_reconciles_its_counts(tree):
     if os.geteuid():
         missing("the demo uses fixed ports, and a network namespace needs root")

@@ -17,6 +17,7 @@ from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.manual import BLOCK, DOCS
 from support.common.ports import free_port
+from support.suite.cases import long_except
 
 pytestmark = pytest.mark.slow
 EXAMPLE = CHECKOUT / "examples" / "web"
@@ -82,7 +83,7 @@ def test_guide_shows_the_code_of_the_example():
 
 
 @pytest.mark.parametrize("place", ["clone", pytest.param("copy", marks=pytest.mark.long("a further directory"))])
-@pytest.mark.parametrize("name", ["web", "worker", "wsgi"])
+@pytest.mark.parametrize("name", long_except(["web", "wsgi"], ["web", "worker", "wsgi"], "a further example"))
 def test_tests_of_an_example_pass_without_the_tools_of_this_project(name, place, tmp_path, monkeypatch):
     example = CHECKOUT / "examples" / name
     directory = example if place == "clone" else shutil.copytree(example, tmp_path / name)
@@ -162,7 +163,9 @@ async def test_shop_ships_and_stops_while_its_conduit_node_is_down(directory):
         assert "Application shutdown complete" in log
 
 
-@pytest.mark.parametrize("app", ["flask_app:app", "django_app:app"])
+@pytest.mark.parametrize(
+    "app", ["flask_app:app", pytest.param("django_app:app", marks=pytest.mark.long("a further framework"))]
+)
 async def test_recipe_serves_from_forked_workers_across_a_reload(app, tmp_path):
     port, directory = free_port(), shutil.copytree(WSGI_EXAMPLE, tmp_path / "wsgi")
     gunicorn = "-m", "gunicorn", "--preload", "--workers=2", "--threads=4", f"--bind=127.0.0.1:{port}", app
