@@ -81,6 +81,25 @@ async def test_member_returns_the_jobs_that_it_has_not_started_although_they_wer
 
 
 @scenario()
+async def test_stopped_member_refuses_a_retransmitted_job_for_good_while_it_finishes_another(domain):
+    pool = await Pool(domain).start()
+    pool.may_finish.clear()
+    jobs = submit(pool.sender, 1)
+    await settle()
+    pool.old.stop()
+    pool.sender_call.responses.latency = 0.5
+    jobs.append(pool.sender.send_confirmed("workers", "job", b"1", balanced=True))
+    await settle()
+    pool.retransmit()
+    await pool.join(await domain.process("new"), "new")
+    pool.may_finish.set()
+
+    await asyncio.gather(*jobs)
+
+    assert pool.handled == [("old", 0), ("new", 1)]
+
+
+@scenario()
 async def test_successor_of_the_same_name_does_not_repeat_a_returned_job(domain):
     pool = await Pool(domain).start()
     pool.may_finish.clear()

@@ -120,7 +120,7 @@ async def test_message_that_alone_keeps_raising_is_dead_lettered_and_delays_no_o
         scene.handler.raises = lambda number: number == 7
         scene.source.add(20)
         await asyncio.sleep(0.2)
-        assert len(scene.handler.handled) == 19
+        assert (len(scene.handler.handled), scene.progress.destination.problem) == (19, "")
         assert scene.source.waiting == (set(range(7, 20)) if cumulative else {7})
         await asyncio.sleep(12)
         assert (scene.source.waiting, scene.dead.handled, len(scene.handler.handled)) == (set(), [7], 19)

@@ -134,3 +134,14 @@ async def test_slow_disk_of_a_server_that_syncs_each_write_is_named(service, is_
             await session.run(Channel.APPEND, [("EVAL", "", 1, "key")])
         await asyncio.sleep(2)
         assert ("faster disk" in spill.warnings.get(SLOW, "")) == is_warned
+
+
+@on_virtual_time
+async def test_sync_notices_at_once_that_the_server_no_longer_syncs_each_write():
+    server = FakeDiskServer(appendfsync="always")
+    async with connect(server) as (_, session):
+        await session.sync("marker")
+        assert not server.markers
+        server.appendfsync = "everysec"
+        await session.sync("marker")
+        assert server.markers == 1

@@ -85,3 +85,9 @@ async def test_close_fails_a_batch_whose_parts_are_not_all_answered(node, publis
     with pytest.raises(ClosedError):
         await outcome
     assert node.batches == PARTS[:1]
+
+
+async def test_batch_with_too_many_samples_is_not_split_so_that_the_node_refuses_it(node, publisher, monkeypatch):
+    monkeypatch.setattr(batch_parts, "MAX_SAMPLES", 3)
+    await publisher.publish(SAMPLES)
+    assert node.batches == [b"".join(SAMPLES)]
