@@ -23,8 +23,12 @@ class Connection(FrameConnection[pb.AttachRequest]):
     def data_received(self, data: bytes) -> None:
         """Handle received bytes, and reserve or release the budget if a large frame begins or ends."""
         super().data_received(data)
+        if self._missing or self.splitter.partial:
+            self._account(len(data))
+
+    def _account(self, received: int) -> None:
         if self._missing:
-            self._missing = max(0, self._missing - len(data))
+            self._missing = max(0, self._missing - received)
             if not self._missing:
                 self._budget.release(self)
         if not self._missing and (missing := self.splitter.missing) > LARGE_BYTES:

@@ -36,24 +36,25 @@ class FrameSplitter:
         self.status: bytes | None = None
         """The status frame that ends the stream, or None until it has arrived."""
         self._limit = limit
-        self._partial = bytearray()
+        self.partial = bytearray()
+        """The bytes so far of the frame in progress."""
         self._needed = 0
 
     @property
     def missing(self) -> int:
         """The number of bytes that the frame in progress still needs."""
-        return self._needed - len(self._partial) if self._partial else 0
+        return self._needed - len(self.partial) if self.partial else 0
 
     def feed(self, data: bytes) -> list[bytes]:
         """Add received bytes, and return the message frames that are now complete.
 
         A status frame is stored in `status` instead. Raises `FrameError` if a frame exceeds the size limit.
         """
-        if self._partial:
-            self._partial += data
-            if len(self._partial) < self._needed:
+        if self.partial:
+            self.partial += data
+            if len(self.partial) < self._needed:
                 return []
-            data, self._partial = bytes(self._partial), bytearray()
+            data, self.partial = bytes(self.partial), bytearray()
         frames: list[bytes] = []
         at, end = 0, len(data)
         while at < end and self.status is None:
@@ -62,7 +63,7 @@ class FrameSplitter:
                 raise FrameError(f"a message has {size} bytes, above the limit of {self._limit}")
             start = at + _SIZE.size
             if start + size > end:
-                self._partial, self._needed = bytearray(data[at:]), _SIZE.size + size
+                self.partial, self._needed = bytearray(data[at:]), _SIZE.size + size
                 break
             at = start + size
             if header & STATUS:
