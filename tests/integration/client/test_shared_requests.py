@@ -193,7 +193,7 @@ async def test_offers_share_one_stream_and_get_their_own_verdicts(outfeed):
     assert list(map(outcomes, verdicts)) == [
         [(0, 1, Outcome.OUTCOME_NO_PEER)],
         [(0, 2, Outcome.OUTCOME_NO_PEER), (2, 1, Outcome.OUTCOME_REJECTED)],
-        [(0, 1, Outcome.OUTCOME_DUPLICATE)],
+        [(0, 1, Outcome.OUTCOME_NO_PEER)],  # An Outfeed without peers remembers no article.
         [],
     ]
     assert (type(too_large), type(wrong), streams.call_count) == (ArticleTooLargeError, TypeError, 1)

@@ -29,7 +29,7 @@ def sampled(items):
 
 def test_counters_become_rates_that_a_restart_does_not_make_negative():
     found = readings(queue("jobs", ready=7, counters={"published": 30}), {"published": 10, "acked": 5}, 2)
-    assert found == {"total": 7, "ready": 7, "unacked": 0, "consumers": 0, "published": 10, "acked": 0}
+    assert found == {"total": 7, "ready": 7, "unacked": 0, "consumers": 0, "failed": 0, "published": 10, "acked": 0}
 
 
 def test_screen_shows_the_longest_queues_that_fit_with_literal_names(capsys):

@@ -162,6 +162,7 @@ for call, *arguments in [
     (Store.errors, "claimed"),
     (Store.purge, "log"),
     (Store.count_messages, "log", Selector(position=0)),
+    (Store.search, Selector(message_id="absent")),
     (Store.resend,),
     (Store.read_range, "claimed", 0, 1),
     (Store.read_range_serialized, "claimed", 0, 1),

@@ -80,7 +80,7 @@ def test_import_has_the_settings_of_the_declaration_and_accepts_it(arguments, ho
 
 
 def test_table_has_every_field_of_the_model():
-    others = IDENTITY | {"bindings", "exchangeBindings"}
+    others = IDENTITY | {"bindings", "mqttTopics", "exchangeBindings"}
     assert {row.field.split(".")[0] for row in SETTINGS} == {
         each.alias for each in StoreQueueSpec.model_fields.values()
     } - others

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 from random import Random
+from unittest.mock import Mock
 
 import pytest
 from paho.mqtt.client import topic_matches_sub
@@ -181,22 +182,15 @@ async def test_short_backlogs_get_a_margin_when_another_has_filled_the_space(cor
 
 
 async def test_nothing_is_delivered_until_the_primary_knows_that_it_leads(core):
-    class FakeFollowers:
-        resume = None
-
-        def leads(self, resume):
-            self.resume = resume
-            return False
-
     peer = await subscriber(core)
-    queue = core.broker.mqtt_log.process.live.dispatcher
     peer.transport.protocol.pause_writing()
     await core.publish("orders", b"x")
-    queue._followers = followers = FakeFollowers()
+    leads = core.mqtt.sessions.dispatcher.may_deliver = Mock(return_value=False)
     peer.transport.protocol.resume_writing()
     await peer.assert_idle()
-    queue._followers = None
-    followers.resume()
+    leads.return_value = True
+    [resume] = leads.call_args.args
+    resume()
     assert await peer.payloads(1) == [b"x"]
 
 
