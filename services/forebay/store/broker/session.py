@@ -355,6 +355,8 @@ class Session:
             raise FailedPreconditionError(f"{subject} in use: stop its consumers first", reason="IN_USE")
         if if_empty and status.ready:
             raise FailedPreconditionError(f"{subject} not empty: consume or purge it first", reason="NOT_EMPTY")
+        if if_empty and status.failed and not queue.spec.has_rabbitmq_rules:  # RabbitMQ would have deleted them.
+            raise FailedPreconditionError(f"{subject} has failed jobs: replay or purge them first", reason="NOT_EMPTY")
         if status.durable and self.broker.disk_full:
             problem = f"the disk is full, and deleting {subject} would retain its messages: purge it first"
             raise FailedPreconditionError(problem, reason="DISK_FULL")

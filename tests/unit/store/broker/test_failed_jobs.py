@@ -213,6 +213,21 @@ async def test_deleted_queue_keeps_its_failed_jobs_in_the_undo_copy(core):
     assert await failed_bodies(core) == []
 
 
+async def test_failed_jobs_prevent_a_deletion_if_empty_except_with_rabbitmqs_rules(core):
+    await over_grpc(core)
+    await core.declare("classic")
+    for name in ("jobs", "classic"):
+        await reject(core, b"job", name=name)
+        await idle(core, name)
+    with pytest.raises(FailedPreconditionError, match="has failed jobs"):
+        await core.session().delete_queue("jobs", if_empty=True)
+    assert await failed_bodies(core) == [b"job"]
+    await core.session().delete_messages(pb.DeleteMessagesRequest(queue="jobs", selector=FAILED))
+    for name in ("jobs", "classic"):
+        await core.session().delete_queue(name, if_empty=True)
+        assert not core.broker.has_queue(name)
+
+
 async def test_only_the_failed_jobs_of_rabbitmqs_rules_give_way(core):
     core.broker.set_hosts(["shop"])
     await over_grpc(core)
