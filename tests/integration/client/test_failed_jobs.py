@@ -80,6 +80,17 @@ async def test_replay_returns_jobs_to_their_queue_with_fresh_attempts(server, ho
         assert len(await contents(store, "audit")) == (0 if host else len(BODIES))
 
 
+async def test_replay_without_the_option_points_to_the_failed_jobs(server):
+    async with server.client() as store:
+        await store.publish("jobs", b"job")
+        await fail(store, 1)
+        assert await forebay(server, "replay", "jobs") == (
+            0,
+            "0 messages replayed from jobs\n",
+            "1 failed job stays: to replay those, add --failed\n",
+        )
+
+
 async def test_job_returns_without_its_route_or_goes_to_another_queue(server):
     async with server.client() as store:
         await store.declare_exchange("old", "fanout")

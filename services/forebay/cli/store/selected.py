@@ -49,6 +49,8 @@ async def replay_messages(
     """Replay failed jobs or dead letters, and print their number, even after an error."""
     totals = Totals()
     async with connect(address, tls, retry_timeout=RETRY_SECONDS) as store:
+        if not (select and select.failed) and (failed := (await store.queue(queue)).status.failed):
+            echo(f"{Count(failed, 'failed job stays', 'failed jobs stay')}: to replay those, add --failed", err=True)
         try:
             await totals.add(store.replay_steps(queue, select, target, limit, all_queues=all_queues), "replayed")
         except NotStoredError as error:
@@ -63,7 +65,7 @@ async def replay_messages(
                 echo_line(f"{Count(totals.done, 'message')} replayed from {queue}")
     if totals.skipped:
         others = Count(totals.skipped, "message is not a dead letter", "messages are not dead letters")
-        remedy = "To move such a message, give it a target with --to-queue or --to. For failed jobs, add --failed."
+        remedy = "To move such a message, give it a target with --to-queue or --to."
         raise IncompleteError(str(others), remedy)
 
 
