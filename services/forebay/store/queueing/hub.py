@@ -425,20 +425,25 @@ class QueueHub:
 
     async def _detach(self, process: QueueProcess) -> None:
         await process.detach()
-        if process.failed:
-            await self.remove(process.failed)
+        if keeper := self._queues.get(process.spec.uid + failed_jobs.SUFFIX):
+            await self.remove(keeper)
             self.keepers -= 1
 
-    def _keeper_of(self, queue: QueueSpec, start_gate: asyncio.Event | None = None) -> QueueProcess:
-        """Return the internal queue for the failed jobs of an open queue, and start it if necessary."""
+    def _keeper_of(self, queue: QueueSpec) -> QueueProcess:
+        """Return the internal queue for the failed jobs of an open queue, and create it if necessary."""
         process = self._queues[queue.uid]
-        if not process.failed:
-            spec = failed_jobs.keeper_spec(process.spec)
-            self.unmanaged.add(spec.uid)
-            self._start([spec], start_gate)
-            process.failed = self._queues[spec.uid]
-            self.keepers += 1
-        return process.failed
+        keeper = self._queues.get(queue.uid + failed_jobs.SUFFIX) or self._start_keeper(queue)
+        if not process.failed and keeper.ready.is_set():  # Until then it is empty, and reading it would fail.
+            process.failed = keeper
+            process.name_failed_jobs(queue)
+        return keeper
+
+    def _start_keeper(self, queue: QueueSpec, start_gate: asyncio.Event | None = None) -> QueueProcess:
+        spec = failed_jobs.keeper_spec(queue)
+        self.unmanaged.add(spec.uid)
+        self._start([spec], start_gate)
+        self.keepers += 1
+        return self._queues[spec.uid]
 
     def _committer_of(self, queue: QueueSpec) -> GroupCommitter:
         if not queue.temporary:
@@ -537,7 +542,7 @@ class QueueHub:
             self._queues[queue.uid] = process
             process.start(self._tasks)
             if queue.durable and self._storage.has(queue.uid + failed_jobs.SUFFIX):
-                self._keeper_of(queue, start_gate)
+                process.failed = self._start_keeper(queue, start_gate)
 
     def _queue_started(self, process: QueueProcess, live: LiveQueue) -> None:
         if not process.spec.internal:

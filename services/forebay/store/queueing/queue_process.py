@@ -294,13 +294,17 @@ class QueueProcess:
             self._task.cancel()
             await asyncio.wait([self._task])
 
+    def name_failed_jobs(self, spec: QueueSpec) -> None:
+        """Give the internal queue of the failed jobs the name that follows from `spec`."""
+        if self.failed:
+            with suppress(UnavailableError):  # It restarts with the new name.
+                self.failed.change(failed_jobs.keeper_spec(spec))
+
     def change(self, spec: QueueSpec) -> None:
         """Apply new settings. A rename disconnects the consumers."""
         if spec.name != self.spec.name:
             self._dismiss_consumers()
-            if self.failed:
-                with suppress(UnavailableError):  # It restarts with the new name.
-                    self.failed.change(failed_jobs.keeper_spec(spec))
+            self.name_failed_jobs(spec)
         self.spec = spec
         if self.live:
             with self.running() as live:

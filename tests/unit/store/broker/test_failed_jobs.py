@@ -110,6 +110,16 @@ async def test_deleting_failed_jobs_of_a_queue_without_any_deletes_nothing(core)
     assert await core.contents("jobs") == [b"waiting"]
 
 
+async def test_failed_jobs_can_be_read_while_the_first_one_is_being_stored(core):
+    await core.apply(queue("jobs"))
+    await reject(core, b"job")
+    while not core.hub.keepers:
+        await asyncio.sleep(0)
+    assert core.hub.queue("jobs").inspect().messages == 1
+    assert core.session().searchable("jobs", failed=True) == (None, None)
+    assert await failed_bodies(core) == [b"job"]
+
+
 async def test_only_a_rejected_job_keeps_its_time_to_live(core):
     await core.apply(queue("jobs", delivery_limit=1, ttl_ms=10_000))
     await reject(core, b"rejected")
