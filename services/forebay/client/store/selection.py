@@ -207,8 +207,6 @@ class SelectionCalls(TopologyCalls):
     ) -> AsyncGenerator[Progress]:
         failed = bool(select and select.failed)
         delete = partial(self._delete_found, queue, failed=failed)
-        # A caller that may not delete must find that out before it publishes copies.
-        await delete([pb.Delivery()], dry_run=True)
         source = (await self.queue(queue)).status
         host, probes, left = self._chosen_host or DEFAULT_HOST, RouteProbes(), limit or MAX_UINT64
         # Failed jobs have no consumers, and the end of a consumer would erase an auto-delete queue.
@@ -217,7 +215,9 @@ class SelectionCalls(TopologyCalls):
         async with access, self.publisher(settings=settings) as publisher:
             async for response in self.find_steps(queue, select, 0, MAX_COUNT):
                 usable = [each for each in response.deliveries if target.route() or is_dead_letter(each.message)]
-                if letters := usable[:left]:
+                if letters := usable[
+                    :left
+                ]:  # A caller that cannot delete them must find that out before it copies any.
                     await delete(letters, dry_run=True)
                 copies = [
                     replayed_message(each.message, source, target, all_queues=all_queues, chosen_host=host)
