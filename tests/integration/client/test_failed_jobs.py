@@ -8,7 +8,7 @@ import pytest
 
 from forebay.cli.options import Output
 from forebay.cli.store import consume
-from forebay.client import NotStoredError, Selector, Store
+from forebay.client import NotStoredError, Selector, Store, make_message
 from forebay.client.sync import SyncStore
 from forebay.console.forms import Form
 from forebay.console.kind import Call
@@ -89,6 +89,18 @@ async def test_replay_without_the_option_points_to_the_failed_jobs(server):
             "0 messages replayed from jobs\n",
             "1 failed job stays: to replay those, add --failed\n",
         )
+
+
+async def test_replay_continues_through_many_jobs_until_the_queue_is_full(server):
+    async with server.client() as store:
+        await store.publish_many(make_message("jobs", b"", exchange="") for _ in range(8200))
+        await fail(store, 8200)
+        server.queues["jobs"]["maxLength"] = 8150
+        await server.applied()
+        assert await store.replay("jobs", FAILED, limit=8100) == 8100
+        with pytest.raises(NotStoredError, match="queue jobs is full"):
+            await store.replay("jobs", FAILED)
+        assert (await store.queue("jobs")).status.failed == 50
 
 
 async def test_job_returns_without_its_route_or_goes_to_another_queue(server):

@@ -186,14 +186,14 @@ def outcomes(verdicts):
 
 
 async def test_offers_share_one_stream_and_get_their_own_verdicts(outfeed):
-    offers = [articles("a"), [*articles("b", "c"), b"invalid"], articles("a"), [], [bytes(17 << 20)], [17]]
+    offers = [articles("a"), [*articles("b", "c"), b"invalid"], [b"invalid"], [], [bytes(17 << 20)], [17]]
     with count_calls(outfeed._shared, "_open_stream") as streams:
         streams_of_calls = [outfeed.offer(each) for each in offers]
         *verdicts, too_large, wrong = await asyncio.gather(*streams_of_calls, return_exceptions=True)
     assert list(map(outcomes, verdicts)) == [
         [(0, 1, Outcome.OUTCOME_NO_PEER)],
         [(0, 2, Outcome.OUTCOME_NO_PEER), (2, 1, Outcome.OUTCOME_REJECTED)],
-        [(0, 1, Outcome.OUTCOME_NO_PEER)],  # An Outfeed without peers remembers no article.
+        [(0, 1, Outcome.OUTCOME_REJECTED)],
         [],
     ]
     assert (type(too_large), type(wrong), streams.call_count) == (ArticleTooLargeError, TypeError, 1)

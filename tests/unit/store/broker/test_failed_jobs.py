@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from forebay.common.errors import FailedPreconditionError, InvalidArgumentError, PermissionDeniedError
+from forebay.common.errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, PermissionDeniedError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.dead_letters.deaths import DELIVERY_LIMIT, REJECTED
 from forebay.store.tenancy.expendable_jobs import ExpendableJobs
@@ -120,6 +120,19 @@ async def test_failed_jobs_can_be_read_while_the_first_one_is_being_stored(core)
     assert await failed_bodies(core) == [b"job"]
 
 
+async def test_deletion_in_a_missing_place_reaches_no_other(core):
+    await core.declare("jobs", rejecting_broker.TO_FANOUT)
+    await reject(core, b"set aside")
+    await idle(core)
+    await core.session().prepare_delay()
+    await core.publish("jobs", b"delayed", exchange="", delay_ms=60_000)
+    for name in ("amq.set-aside", "amq.delayed"):
+        response = await core.session().delete_messages(pb.DeleteMessagesRequest(queue=name, selector=FAILED))
+        assert not response.deleted
+    with pytest.raises(NotFoundError):
+        await core.session().delete_messages(pb.DeleteMessagesRequest(queue="missing", selector={"positions": [0]}))
+
+
 async def test_only_a_rejected_job_keeps_its_time_to_live(core):
     await core.apply(queue("jobs", delivery_limit=1, ttl_ms=10_000))
     await reject(core, b"rejected")
@@ -206,8 +219,11 @@ async def test_failed_jobs_follow_the_data_through_detaching_and_renaming(core):
     await core.apply(replace(queue("jobs"), uid="another"))
     assert await failed_bodies(core) == []
     assert (await core.hub.inspect("uid-jobs")).messages == 1, "data that looks empty is erased"
-    await core.apply(replace(queue("jobs"), name="renamed"))
-    assert await failed_bodies(core, "renamed") == [b"job"]
+    assert "uid-jobs.failed" not in core.hub.unmanaged
+    await core.apply(queue("jobs"))
+    await core.apply(replace(queue("jobs"), name="shop::renamed"))
+    assert await failed_bodies(core, "shop::renamed") == [b"job"]
+    assert core.hub.queue("shop::renamed").failed.spec.name == "shop::renamed (failed jobs)"
     await core.apply()
     await core.hub.erase("uid-jobs")
     assert not [uid for uid in core.hub.stored() if uid.startswith("uid-jobs")]
@@ -241,6 +257,7 @@ async def test_failed_jobs_prevent_a_deletion_if_empty_except_with_rabbitmqs_rul
 async def test_only_the_failed_jobs_of_rabbitmqs_rules_give_way(core):
     core.broker.set_hosts(["shop"])
     await over_grpc(core)
+    await core.declare("healthy")
     for name in ("flood", "few", "shop::flood"):
         await core.declare(name, {"x-delivery-limit": 0})
         await fail(core, *[bytes(1000)] * (1 if name == "few" else 5), name=name)
