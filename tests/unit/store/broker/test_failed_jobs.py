@@ -10,6 +10,7 @@ from forebay.common.errors import FailedPreconditionError, InvalidArgumentError,
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.queueing.dead_letters.deaths import DELIVERY_LIMIT, REJECTED
 from forebay.store.tenancy.expendable_jobs import ExpendableJobs
+from support.common.eventually import eventually
 from support.store import rejecting_broker
 from support.store.broker import FakeUser
 from support.store.hub import CONFIRMED, REFUSED, REJECT, RecordingConsumer, queue
@@ -113,8 +114,7 @@ async def test_deleting_failed_jobs_of_a_queue_without_any_deletes_nothing(core)
 async def test_failed_jobs_can_be_read_while_the_first_one_is_being_stored(core):
     await core.apply(queue("jobs"))
     await reject(core, b"job")
-    while not core.hub.keepers:
-        await asyncio.sleep(0)
+    await eventually(lambda: core.hub.keepers, every=0)
     assert core.hub.queue("jobs").inspect().messages == 1
     assert core.session().searchable("jobs", failed=True) == (None, None)
     assert await failed_bodies(core) == [b"job"]
