@@ -174,15 +174,17 @@ class MqttConnection(ClientProtocol):
             self._pending.cancel()
             self._pending = None
             self._handle_held()
-        for head, body in list(self._held):
-            if self._link.closed:
-                return
+        at = 0
+        while at < len(self._held) and not self._link.closed:
+            head, body = self._held[at]
             fits = (
                 head & 0xF0 == PUBLISH and len(body) < SMALL_BYTES and not (self._gate.blocked or self._retry_seconds)
             )
             if head == DISCONNECT or (fits and not self._backlog_problem(head, body)):
-                self._held.remove((head, body))
+                del self._held[at]
                 self._handle(head, body)
+            else:
+                at += 1
 
     def pause_writing(self) -> None:
         """Handle a full write buffer."""
