@@ -199,8 +199,11 @@ def pub(
         bool,
         typer.Option(
             "--lines",
-            help="Publish each line of the files as a sample.",
+            help="Publish each line of the files as a sample. Blank lines are skipped.",
         ),
+    ] = False,
+    keep_blank_lines: Annotated[
+        bool, typer.Option("--keep-blank-lines", help="With --lines: also publish lines that are empty or only spaces.")
     ] = False,
     unreliable: Annotated[
         bool, typer.Option("--unreliable", help="Send without acknowledgements. Samples may be lost.")
@@ -260,7 +263,7 @@ def pub(
         raise InputError("--durable needs acknowledgements", "Omit --unreliable.")
     reliable = True if durable else False if unreliable else None
     options = PublishOptions(uri, reliable, conduit, congestion, deadline, switching, history, durable, wait)
-    source = options.source(samples or [], file or [], lines=lines)
+    source = options.source(samples or [], file or [], lines=lines, keep_blank=keep_blank_lines)
     _check_device(device, join, key)
     _warn_without_join(device, join, key)
     if join:

@@ -90,22 +90,25 @@ def _header(text: str) -> tuple[str, str]:
 
 
 async def read_bodies(
-    bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY
+    bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY, *, keep_blank: bool = False
 ) -> AsyncIterator[bytes]:
     """Yield each message body to publish: first the literal `bodies`, then one per file or per line of a file."""
-    async for batch in read_batches(bodies, paths, lines, remedy):
+    async for batch in read_batches(bodies, paths, lines, remedy, keep_blank=keep_blank):
         for body in batch:
             yield body
 
 
 async def read_batches(
-    bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY
+    bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY, *, keep_blank: bool = False
 ) -> AsyncIterator[list[bytes]]:
     """Yield the message bodies to publish, in batches.
 
-    The literal `bodies` come first. Each file then gives one body, or one per line with `lines`. Raises `OSError` or
-    `CliError`. `remedy` is the advice shown for a file that does not exist.
+    The literal `bodies` come first. Each file then gives one body, or one per line with `lines`. Blank lines are
+    skipped and counted, unless `keep_blank` is set. Raises `OSError` or `CliError`. `remedy` is the advice shown for a
+    file that does not exist.
     """
+    if keep_blank and not lines:
+        raise InputError("--keep-blank-lines needs --lines", "Add --lines, or omit --keep-blank-lines.")
     # A mistyped path must not leave the earlier messages published.
     await asyncio.to_thread(check_readable, paths, remedy)
     if bodies:
@@ -113,8 +116,14 @@ async def read_batches(
     for path in paths:
         if lines:
             batches = _line_batches(path)
+            skipped = 0
             while batch := await in_daemon_thread(partial(next, batches, [])):
-                yield batch
+                kept = batch if keep_blank else list(filter(bytes.strip, batch))
+                skipped += len(batch) - len(kept)
+                if kept:
+                    yield kept
+            if skipped:
+                echo(f"{path}: skipped {Count(skipped, 'blank line')}. See --keep-blank-lines.", err=True)
         else:
             yield [_checked(await read_input(path, MAX_MESSAGE_BYTES + 1), path)]
 

@@ -7,8 +7,8 @@ from forebay.cli.store.publish import MessageTemplate, outcome_counts, parse_hea
 from forebay.client import PublishCounts
 
 
-async def bodies(*given, paths=(), lines=False):
-    return [body async for body in read_bodies(given, paths, lines)]
+async def bodies(*given, paths=(), lines=False, keep_blank=False):
+    return [body async for body in read_bodies(given, paths, lines, keep_blank=keep_blank)]
 
 
 async def test_bodies_of_the_command_line_come_before_those_of_files(tmp_path):
@@ -18,7 +18,18 @@ async def test_bodies_of_the_command_line_come_before_those_of_files(tmp_path):
 
 async def test_lines_option_reads_each_line_as_a_message_body(tmp_path):
     (tmp_path / "a").write_bytes(b"one\r\n\ntwo\nlast")
-    assert await bodies(paths=[tmp_path / "a"], lines=True) == [b"one", b"", b"two", b"last"]
+    assert await bodies(paths=[tmp_path / "a"], lines=True, keep_blank=True) == [b"one", b"", b"two", b"last"]
+
+
+async def test_blank_lines_are_skipped_and_counted(tmp_path, capsys):
+    (tmp_path / "a").write_bytes(b"\n one \r\n\r\n \t\ntwo\n ")
+    assert await bodies(paths=[tmp_path / "a"], lines=True) == [b" one ", b"two"]
+    assert "skipped 4 blank lines" in capsys.readouterr().err
+
+
+async def test_keeping_blank_lines_needs_the_lines_option():
+    with pytest.raises(InputError, match="--keep-blank-lines needs --lines"):
+        await bodies("text", keep_blank=True)
 
 
 async def test_missing_body_file_is_an_error(tmp_path):
@@ -49,7 +60,7 @@ def test_malformed_header_option_is_an_error(text):
 async def test_lines_are_read_in_batches_and_may_span_them(tmp_path):
     lines = [b"%d" % number * (1 + number % 50) for number in range(20_000)] + [bytes(1 << 20), b""]
     (tmp_path / "a").write_bytes(b"".join(line + b"\r\n" for line in lines))
-    batches = [batch async for batch in read_batches([], [tmp_path / "a"], lines=True)]
+    batches = [batch async for batch in read_batches([], [tmp_path / "a"], lines=True, keep_blank=True)]
     assert [line for batch in batches for line in batch] == lines
     assert 1 < len(batches) < 20
 

@@ -8,7 +8,7 @@ from forebay.cli.store.publish import READ_BYTES, read_batches
 
 async def bodies(path, content):
     path.write_bytes(content)
-    return [body async for batch in read_batches([], [path], lines=True) for body in batch]
+    return [body async for batch in read_batches([], [path], lines=True, keep_blank=True) for body in batch]
 
 
 @pytest.mark.parametrize("first", [b"", b"\xe9\0", bytes(READ_BYTES + 1)], ids=["empty", "binary", "long"])
