@@ -8,10 +8,10 @@ from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from functools import partial
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 import pyarrow as pa  # type: ignore[import-untyped]
-from pyspark.sql import DataFrame, SparkSession
+from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as sql
 from pyspark.sql.types import DateType, StructField, StructType
 
@@ -110,6 +110,8 @@ class Selection(NamedTuple):
     """Name of the optional column that holds the message properties. `schema` does not include this column."""
     mqtt_origin_column: str = MQTT_ORIGIN
     dead_letter_column: str = DEAD_LETTER
+    event_time: str = ""
+    """Name of the table's event time column, if it has one."""
 
     def to_frame(
         self,
@@ -132,11 +134,20 @@ class Selection(NamedTuple):
             schema.add(self.dead_letter_column, DEAD_LETTER_TYPE)
         read = self._read_with_arrow if lacks_connector(spark, self.root) else self._read_with_hadoop
         rows = read(spark, schema)
-        rows = rows.select(*map(quoted, schema.fieldNames()))
-        if self.times.start > -_UNBOUNDED:
-            rows = rows.where(sql.col("timestamp") >= sql.timestamp_micros(sql.lit(self.times.start)))
-        if self.times.end < _UNBOUNDED:
-            rows = rows.where(sql.col("timestamp") < sql.timestamp_micros(sql.lit(self.times.end)))
+        return self.within(rows.select(*map(quoted, schema.fieldNames())), "timestamp", self.times)
+
+    def within(self, rows: DataFrame, column: str, times: TimeRange) -> DataFrame:
+        """Return the rows whose value in `column` is in a time range. A date counts as its first instant in UTC."""
+
+        def bound(micros: int) -> Column:
+            if self.schema[column].dataType == DateType():
+                return sql.date_from_unix_date(sql.lit(-(-micros // _DAY)))
+            return sql.timestamp_micros(sql.lit(micros))
+
+        if times.start > -_UNBOUNDED:
+            rows = rows.where(sql.col(column) >= bound(times.start))
+        if times.end < _UNBOUNDED:
+            rows = rows.where(sql.col(column) < bound(times.end))
         return rows
 
     def _read_with_hadoop(self, spark: SparkSession, schema: StructType) -> DataFrame:
@@ -189,6 +200,7 @@ def read_archive(
     *,
     since: date | None = None,
     until: date | None = None,
+    by: Literal["receipt", "event"] | None = None,
     include_properties: bool = False,
     include_mqtt_origin: bool = False,
     include_dead_letter: bool = False,
@@ -199,8 +211,10 @@ def read_archive(
         spark: The session. If the archive has large messages, its Parquet reader gets a smaller batch size.
         archive: The path or URI that the archive job writes to.
         queues: The queues to read; all if empty.
-        since: The first time of receipt to include. A date, or a `datetime` without an offset, is in UTC.
-        until: The first time of receipt to exclude. Files outside these times are not accessed.
+        since: The first time to include. A date, or a `datetime` without an offset, is in UTC.
+        until: The first time to exclude.
+        by: Whether `since` and `until` apply to the time of receipt or to the event time. A table with an event time
+            needs this choice. With `receipt`, files outside these times are not accessed.
         include_properties: Whether to append the column `message_properties`.
         include_mqtt_origin: Whether to append the column `mqtt_origin`.
         include_dead_letter: Whether to append the column `dead_letter`.
@@ -209,7 +223,8 @@ def read_archive(
         The columns of `forebay.store` and `date`, followed by the other columns of a Delta table.
 
     Raises:
-        OptionError: There is no such archive, it lacks one of the queues, or a time is of another type.
+        OptionError: There is no such archive, it lacks one of the queues, a time is of another type, or `by` does not
+            suit the archive.
         ArchiveError: A progress record is missing or unreadable.
         OSError: The location cannot be accessed.
     """
@@ -217,12 +232,23 @@ def read_archive(
         if not isinstance(moment, date | None):
             raise OptionError(f"{name} is {moment!r}: pass a date or a datetime")
     root = Location.parse(archive) if isinstance(archive, str) else archive
-    return select_files(spark, root, queues, TimeRange.between(since, until)).to_frame(
+    times = TimeRange.between(since, until)
+    # An implausible event time is in the partition of its receipt, so any file can have rows of the range.
+    selection = select_files(spark, root, queues, TimeRange() if by == "event" else times)
+    if selection.event_time and by not in ("receipt", "event") and (by or since or until):
+        raise OptionError(
+            f'{root} has the event time {selection.event_time}: pass by="event" to apply since and until to it, '
+            'or by="receipt" for the time at which the Store received the messages'
+        )
+    if not selection.event_time and by not in (None, "receipt"):
+        raise OptionError(f"by is {by!r}, but {root} has no event time: omit it")
+    rows = selection.to_frame(
         spark,
         include_properties=include_properties,
         include_mqtt_origin=include_mqtt_origin,
         include_dead_letter=include_dead_letter,
     )
+    return selection.within(rows, selection.event_time, times) if by == "event" else rows
 
 
 def select_files(spark: SparkSession | None, root: Location, queues: Collection[str], times: TimeRange) -> Selection:
@@ -268,7 +294,7 @@ def _select_from_table(
     ]
     return Selection(
         root, schema, times, files, largest_body(table, storage, root, {file.queue for file in files}), *optional
-    )
+    )._replace(event_time=event_time(table))
 
 
 def check_queues(root: Location, queues: Collection[str], archived: Collection[str]) -> None:
