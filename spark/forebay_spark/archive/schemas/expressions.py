@@ -1,4 +1,8 @@
-"""Evaluates a table's computed columns and constraints in Spark SQL, between a task's read and write steps."""
+"""Evaluates a table's computed columns and constraints in Spark SQL, between a task's read and write steps.
+
+Spark is slow at converting columns to its rows and back, so it gets only the columns that the SQL needs. The whole
+batch passes through it as one binary value, in the first of its rows.
+"""
 
 import math
 import operator
@@ -10,6 +14,7 @@ from functools import partial, reduce
 from typing import Any
 
 import pyarrow as pa  # type: ignore[import-untyped]
+import pyarrow.compute as pc  # type: ignore[import-untyped]
 from pyspark import TaskContext
 from pyspark.sql import Column, DataFrame, SparkSession
 from pyspark.sql import functions as sql
@@ -17,13 +22,13 @@ from pyspark.sql.pandas.types import from_arrow_schema
 from pyspark.sql.types import DataType, FractionalType, IntegralType
 
 from forebay.api.jobs.table_schema import TIME_TYPES, ColumnType, names_in
-from forebay_spark.archive.columns import conform, with_optional_fields
+from forebay_spark.archive.columns import conform, with_columns, with_optional_fields
 from forebay_spark.archive.delta.protocol import quoted
 from forebay_spark.archive.schemas.rows import KEPT, REJECTED, STORED_PREFIX, UNSET_PREFIX, TableRows
 from forebay_spark.archive.tasks import RowTask, task_errors
 from forebay_spark.bodies.parsing import ERROR_SEPARATOR
 from forebay_spark.bodies.values import INTEGER_BITS
-from forebay_spark.errors import OptionError
+from forebay_spark.errors import JobError, OptionError
 from forebay_spark.runtime.arrow_functions import map_in_arrow
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 
@@ -42,6 +47,9 @@ CACHED_EVALUATORS = 8
 _RESULT = "#result"
 _CURRENT_TIME = re.compile(r"\b(current_date|current_timestamp|localtimestamp|now)\(")
 _BODY = "#body"
+_BATCH = "#batch"
+_ALL_COLUMNS = re.compile(r"[(,.]\s*\*|identifier\s*\(", re.IGNORECASE)
+"""Matches the SQL that can use a column without naming it."""
 
 
 class RowEvaluator:
@@ -58,7 +66,17 @@ class RowEvaluator:
         for name, value in SETTINGS.items():
             self._spark.conf.set(name, value)
         self._schema = pa.schema([*with_optional_fields(rules.schema), *rules.hidden_fields])
-        self._spark_schema = from_arrow_schema(self._schema, prefer_timestamp_ntz=True)
+        texts = [*(column.expression for column in rules.computed), *rules.constraints.values()]
+        used = {name for text in texts for name in names_in(text)}
+        if any(map(_ALL_COLUMNS.search, texts)):
+            used.update(map(str.lower, self._schema.names))
+        self._reads_body = "body" in used
+        used.update(["body", "body_error"], (column.name.lower() for column in rules.computed))
+        if any(column.name == rules.event_time for column in rules.computed):
+            used.update(["date", "timestamp"])
+        # Other names include the temporary columns, and those that SQL can spell in several ways.
+        plain = {name for name in self._schema.names if name.isascii() and name.isidentifier()}
+        self._sent = pa.schema([each for each in self._schema if each.name.lower() in used or each.name not in plain])
         self._values: dict[str, Column] = {}
         self._violations: dict[str, Column] = {}
         self._compile()
@@ -69,17 +87,20 @@ class RowEvaluator:
         Each task has its own partition. Raises `SparkFailedError`, `SparkCancelledError` or `SparkStoppedError`.
         """
         with task_errors(self._spark):
-            rows = self._enforce(self._compute(self._source(tasks)))
+            rows = self._enforce(self._compute(self._source(tasks, self._sent.append(pa.field(_BATCH, pa.binary())))))
+            changed = [name for name in self._sent.names if name not in ("body", "address", "timestamp", "headers")]
+            rows = rows.select(*map(quoted, changed), REJECTED, _BATCH)
             write = partial(_write, tasks, self._schema.append(pa.field(REJECTED, pa.bool_())))
             results = map_in_arrow(rows, write, "result binary").collect()
         return [pickle.loads(row.result) for row in results]  # noqa: S301 - from this job's own tasks
 
-    def _source(self, tasks: Sequence[RowTask[Any]]) -> DataFrame:
-        read = partial(_read, tasks, self._schema)
-        return map_in_arrow(self._spark.range(len(tasks), numPartitions=len(tasks) or 1), read, self._spark_schema)
+    def _source(self, tasks: Sequence[RowTask[Any]], schema: pa.Schema) -> DataFrame:
+        read = partial(_read, tasks, schema, self._reads_body)
+        numbers = self._spark.range(len(tasks), numPartitions=len(tasks) or 1)
+        return map_in_arrow(numbers, read, from_arrow_schema(schema, prefer_timestamp_ntz=True))
 
     def _compile(self) -> None:
-        rows = self._source([])
+        rows = self._source([], self._schema)
         computed = self._rules.computed
         for index, column in enumerate(computed):
             with _invalid(f"the expression of column {column.name}", "correct the schema"):
@@ -189,13 +210,36 @@ class EvaluatorCache:
         return evaluator
 
 
-def _read(tasks: Sequence[RowTask[Any]], schema: pa.Schema, numbers: Iterable[Any]) -> Iterator[pa.RecordBatch]:
-    for _ in numbers:
-        yield from (conform(rows, schema) for rows in _own_task(tasks).read())
+def _read(
+    tasks: Sequence[RowTask[Any]], schema: pa.Schema, reads_body: bool, numbers: Iterable[Any]
+) -> Iterator[pa.RecordBatch]:
+    for rows in (rows for _ in numbers for rows in _own_task(tasks).read() if len(rows)):
+        sink = pa.BufferOutputStream()
+        with pa.ipc.new_stream(sink, rows.schema) as writer:
+            writer.write(rows)
+        whole = pa.concat_arrays([pa.array([sink.getvalue().to_pybytes()]), pa.nulls(len(rows) - 1, pa.binary())])
+        body = rows["body"] if reads_body else pc.binary_slice(rows["body"], 0, 0)  # which still shows the nulls
+        yield conform(with_columns(rows, {"body": body, _BATCH: whole}), schema)
+
+
+def _rejoin(schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+    """Yield the batches that `_read` has packed, with the columns from Spark, which divides the rows differently."""
+    packed: list[pa.RecordBatch] = []
+    results: list[pa.RecordBatch] = []
+    for batch in batches:
+        packed += (pa.ipc.open_stream(data.as_buffer()).read_next_batch() for data in batch[_BATCH].drop_null())
+        results.append(batch.drop_columns(_BATCH))
+        while packed and sum(map(len, results)) >= len(packed[0]):
+            rows, joined = packed.pop(0), pa.concat_batches(results)
+            results = [joined[len(rows) :]]
+            columns = dict(zip(joined.schema.names, joined[: len(rows)].columns, strict=True))
+            yield conform(with_columns(rows, columns), schema).replace_schema_metadata(rows.schema.metadata)
+    if packed or any(map(len, results)):
+        raise JobError("Spark has returned other rows than it was given")
 
 
 def _write(tasks: Sequence[RowTask[Any]], schema: pa.Schema, batches: Iterable[Any]) -> Iterator[pa.RecordBatch]:
-    result = _own_task(tasks).write(conform(rows, schema) for rows in batches)
+    result = _own_task(tasks).write(_rejoin(schema, batches))
     yield pa.record_batch({"result": [pickle.dumps(result)]})
 
 
