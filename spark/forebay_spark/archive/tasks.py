@@ -4,6 +4,7 @@ The tasks process rows in Python. Rows pass through the JVM only if Spark SQL mu
 or constraints.
 """
 
+import json
 import operator
 import pickle
 from abc import ABC, abstractmethod
@@ -29,6 +30,7 @@ from forebay_spark.archive.columns import (
     with_columns,
 )
 from forebay_spark.archive.files import FileWriter, Target, WrittenFile, open_parquet, read_batches
+from forebay_spark.archive.job.coverage import Coverage
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.schemas.rows import REJECTED, TableRows
 from forebay_spark.archive.sources import Source
@@ -48,6 +50,9 @@ class SparkStoppedError(JobError):
 
 INTERRUPTIONS = (SparkCancelledError, SparkStoppedError)
 """The errors that abort a whole operation, even one that would continue after a failed task."""
+
+
+_UNREAD = b"unread"
 
 
 class TaskRunner(Protocol):
@@ -139,6 +144,7 @@ class Written(NamedTuple):
     figures: Counter[str]
     largest_body: int
     rejected: list[WrittenFile]
+    coverage: Coverage
 
 
 @dataclass(frozen=True)
@@ -161,13 +167,17 @@ class WriteTask(RowTask[Written]):
 
         Missing messages cause no error here, because the driver counts them. Raises `ServiceError`.
         """
+        unread: Counter[str] = Counter()
         for page in read_partition(self.source.endpoint, self.partition, fail_on_loss=False):
-            yield from message_rows(page, self.rows, self.source.store, self.incarnation)
+            for rows in message_rows(page, self.rows, self.source.store, self.incarnation, unread):
+                yield rows.replace_schema_metadata({_UNREAD: json.dumps(unread)})  # `write` may be in another process
+                unread.clear()
 
     def write(self, batches: Iterable[pa.RecordBatch]) -> Written:
         """Write batches of messages to new Parquet files, and return those files with counts. Raises `OSError`."""
         figures: Counter[str] = Counter()
         largest = 0
+        coverage = Coverage(self.rows.columns if self.rows else ())
         columns = file_schema(self.rows.schema) if self.rows else PARQUET_FILE_SCHEMA
         optional = {field.name: field for field in optional_fields(columns).values()}
         schema = pa.schema([field for field in columns if field.name not in optional])
@@ -180,6 +190,7 @@ class WriteTask(RowTask[Written]):
                 largest = max(largest, pc.max(sizes).as_py())
                 if self.rows:
                     figures.update(bodyErrors=len(rows) - rows["body_error"].null_count)
+                    coverage.add_rows(rows, json.loads((rows.schema.metadata or {}).get(_UNREAD, "{}")))
                 if REJECTED in rows.schema.names and rows[REJECTED].true_count:
                     figures.update(rowsRejected=rows[REJECTED].true_count)
                     rejected.write(date.min, pa.table(conform(rows.filter(rows[REJECTED]), complete)))
@@ -191,7 +202,7 @@ class WriteTask(RowTask[Written]):
                     schema = pa.schema([field for field in complete if field.name in {*needed, *schema.names}])
                     writer.close_files()
                 writer.write_by_date(conform(rows, schema), rows["date"])
-        return Written(writer.written, figures, largest, rejected.written)
+        return Written(writer.written, figures, largest, rejected.written, coverage)
 
 
 def without_replays(
@@ -210,7 +221,7 @@ def without_replays(
 
 
 def message_rows(
-    page: pa.RecordBatch, rules: TableRows | None, store: str, incarnation: str
+    page: pa.RecordBatch, rules: TableRows | None, store: str, incarnation: str, unread: Counter[str] | None = None
 ) -> Iterable[pa.RecordBatch]:
     """Convert a record batch of messages from a Store into archive rows, by adding the `date` column.
 
@@ -223,7 +234,7 @@ def message_rows(
     optional = optional_fields(rules.schema)
     page = page.rename_columns([optional[name].name if name in optional else name for name in page.schema.names])
     source = {"store": pa.repeat(store, len(page)), "incarnation": pa.repeat(incarnation, len(page))}
-    return rules.parse(with_columns(page, source))
+    return rules.parse(with_columns(page, source), unread)
 
 
 @dataclass(frozen=True)

@@ -38,8 +38,9 @@ class JsonConverter:
     Each column's JSON path is relative to the message body, or to an element of an array or map.
     """
 
-    def __init__(self, columns: Sequence[Column], zone: tzinfo) -> None:
+    def __init__(self, columns: Sequence[Column], zone: tzinfo, *, finite: bool = False) -> None:
         self._zone = zone
+        self._finite = finite
         self.steps: dict[JsonPath, set[str | int]] = defaultdict(set)
         """Maps each JSON path to the child keys (field names or array indexes) that the columns need from it."""
         self.ends: set[JsonPath] = set()
@@ -47,8 +48,7 @@ class JsonConverter:
         self._note_steps(columns, ())
 
     def _note_steps(self, columns: Sequence[Column], parent: JsonPath) -> None:
-        for column in columns:
-            path = parent + column.path
+        for column, path in ((col, parent + own) for col in columns for own in (col.path, *col.other_paths)):
             self.ends.add(path)
             for depth, step in enumerate(path):
                 self.steps[path[:depth]].add(step)
@@ -63,18 +63,23 @@ class JsonConverter:
         """
         converted = []
         for column in columns:
-            nodes = parent
-            for depth, step in enumerate(column.path):
-                nodes = nodes.child(step, self.steps[base + column.path[:depth]])
+            nodes = self._follow(parent, base, column.path)
+            for path in column.other_paths:
+                nodes = nodes.or_else(self._follow(parent, base, path))
             converted.append(self._convert(nodes, column.type, base + column.path, prefix + column.name))
         return converted
+
+    def _follow(self, nodes: Nodes, base: JsonPath, path: JsonPath) -> Nodes:
+        for depth, step in enumerate(path):
+            nodes = nodes.child(step, self.steps[base + path[:depth]])
+        return nodes
 
     def _convert(self, nodes: Nodes, kind: ColumnType, path: JsonPath, name: str) -> Converted:
         if kind.name == "STRUCT":
             return self._struct(nodes, kind, path, name)
         if kind.members:
             return self._collection(nodes, kind, name)
-        values, problems = convert_scalars(nodes.texts, kind, self._zone)
+        values, problems = convert_scalars(nodes.texts, kind, self._zone, finite=self._finite)
         has_content = values.is_valid().to_numpy(zero_copy_only=False)
         return Converted(values, has_content, [(name, nodes.problems | problems)])
 
@@ -89,7 +94,8 @@ class JsonConverter:
         containers, own = nodes.objects if is_map else nodes.arrays
         filled = list(filter(None, containers))
         texts = list(chain.from_iterable(map(dict.values, filled) if is_map else filled))
-        elements = JsonConverter(kind.members, self._zone)._convert(Nodes(texts), kind.members[0].type, (), f"{name}[]")
+        converter = JsonConverter(kind.members, self._zone, finite=self._finite)
+        elements = converter._convert(Nodes(texts), kind.members[0].type, (), f"{name}[]")
         counts = np.array([len(items) if items else 0 for items in containers], np.int32)
         keys = chain.from_iterable(filled) if is_map else None
         return collection_of(kind, elements, counts, keys, _nulls(containers), name, own)

@@ -1,11 +1,11 @@
-"""Finds which fields of JSON message bodies a schema's columns read, and which fields they ignore."""
+"""Finds the fields of JSON message bodies that no column of a schema reads."""
 
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
-from typing import Any
 
-from forebay.api.jobs.table_schema import Column, ColumnType, JsonPath
-from forebay_spark.bodies.nodes import decode_each, decode_object
+from forebay.api.jobs.table_schema import Column, JsonPath, format_path
+from forebay_spark.bodies.nodes import Nodes
 
 
 def paths_read(columns: Sequence[Column], parent: JsonPath = ()) -> Iterator[JsonPath]:
@@ -14,24 +14,28 @@ def paths_read(columns: Sequence[Column], parent: JsonPath = ()) -> Iterator[Jso
     A struct also yields its own path followed by "", because the presence of its JSON object is read too.
     """
     for column in columns:
-        if column.type.name == "STRUCT" and not column.expression:
-            yield (*parent, *column.path, "")  # whether it is null depends on the object itself
-            yield from paths_read(column.type.members, parent + column.path)
-        elif not column.expression:
-            yield parent + column.path
+        for path in (column.path, *column.other_paths) if column.source == "body" else ():
+            if column.type.name == "STRUCT":
+                yield (*parent, *path, "")  # whether it is null depends on the object itself
+                yield from paths_read(column.type.members, parent + path)
+            else:
+                yield parent + path
 
 
-def unread_fields(texts: Sequence[bytes], columns: Sequence[Column]) -> list[str]:
-    """Return the fields of JSON documents that no column reads, in the notation of a schema's `FROM` clause."""
-    return [Column("", ColumnType("STRING"), path).field for path in _unread(texts, set(paths_read(columns)), ())]
+def unread_fields(documents: Nodes, columns: Sequence[Column]) -> dict[str, int]:
+    """Return the fields that no column reads, in the notation of `FROM`, each with its number of documents."""
+    return {format_path(path): count for path, count in _unread(documents, set(paths_read(columns)), ())}
 
 
-def _unread(texts: Sequence[Any], paths: Collection[JsonPath], parent: JsonPath) -> Iterator[JsonPath]:
+def _unread(nodes: Nodes, paths: Collection[JsonPath], parent: JsonPath) -> Iterator[tuple[JsonPath, int]]:
     if () in paths:
         return
-    objects = list(filter(None, decode_each(decode_object, texts)[0]))
-    for name in dict.fromkeys(chain.from_iterable(objects)):
-        if inner := {path[1:] for path in paths if str(path[0]).lower() == name.lower()}:
-            yield from _unread([fields[name] for fields in objects if name in fields], inner, (*parent, name))
-        else:
-            yield (*parent, name)
+    inner = defaultdict(set)
+    for path in paths:
+        inner[str(path[0]).lower()].add(path[1:])
+    names = Counter(chain.from_iterable(filter(None, nodes.objects[0])))
+    for name, count in names.items():
+        if name.lower() not in inner:
+            yield (*parent, name), count
+        elif () not in inner[name.lower()]:
+            yield from _unread(nodes.child(name, names), inner[name.lower()], (*parent, name))

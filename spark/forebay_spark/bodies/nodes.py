@@ -13,6 +13,8 @@ from forebay_spark.bodies.scalars import describe_misfit
 Problems = dict[int, str]
 """Error texts for the values that could not be read or converted, by row index."""
 
+_NULLS = NULL, msgspec.Raw(NULL)
+
 decode_object = msgspec.json.Decoder(dict[str, msgspec.Raw] | None).decode
 _decode_array = msgspec.json.Decoder(list[msgspec.Raw] | None).decode
 
@@ -72,6 +74,13 @@ class Nodes:
         if step not in self._children:
             self._children[step] = self._element(step) if isinstance(step, int) else self._field(step, siblings)
         return self._children[step]
+
+    def or_else(self, other: Nodes) -> Nodes:
+        """Return each row's value, or that of `other` where it has none. Problems remain only without either."""
+        pairs = zip(self.texts, other.texts, strict=True)
+        texts = [second if first in _NULLS else first for first, second in pairs]
+        problems = other.problems | self.problems
+        return Nodes(texts, {row: problem for row, problem in problems.items() if bytes(texts[row]) == NULL})
 
     def _decode(self, decode: Callable[[Any], Any], expected: str) -> tuple[list[Any], Problems]:
         decoded, failed = decode_each(decode, self.texts)

@@ -16,6 +16,7 @@ from forebay.api.jobs.table_schema import (
     EPOCH_UNITS,
     MAX_SCHEMA_LENGTH,
     MESSAGE_COLUMNS,
+    TOPIC,
     Column,
     ColumnType,
     JsonPath,
@@ -24,8 +25,10 @@ from forebay.api.jobs.table_schema import (
 )
 from forebay_spark.bodies.documents import NULL, expand, to_json
 from forebay_spark.bodies.nodes import Nodes
+from forebay_spark.bodies.parsing import parse_bodies
 from forebay_spark.bodies.protobuf import convert_messages
 from forebay_spark.bodies.scalars import convert_scalars
+from forebay_spark.bodies.values import PLAUSIBLE_NANOSECONDS
 
 MAX_COLUMNS = 200
 MAX_LEVELS = 5
@@ -41,16 +44,25 @@ _STRING = ColumnType("STRING")
 _KINDS = {b"{": "object", b"[": "array", b'"': "string", b"t": "boolean", b"f": "boolean"}
 _WRITABLE_NAME = re.compile(r"[^`\x00-\x1f\x7f-\x9f]{1,100}")
 _TIME_NAME = re.compile(r"(?i:time|date|created|updated|(^|_)(ts|at)($|_))|[a-z]At$")
-_PLAUSIBLE_NANOSECONDS = 10**18, 4 * 10**18
-"""The range of Unix times, in nanoseconds, for which a number is taken for a time: the years 2001 to 2096."""
 
 
 def propose_schema(bodies: pa.Array) -> tuple[Column, ...]:
     """Suggest table columns for a sample of message bodies: one per JSON field, with nested objects flattened.
 
-    Fields beyond the limits on a schema's size are left out. The result is empty if no body is JSON or text.
+    Fields beyond the limits on a schema's size are left out. The result is empty if no body is JSON or text. If most
+    bodies would be misfits, the columns that cause this become text, or else the whole body does.
     """
-    return within_limits(name_columns(list(_columns(sample_documents(bodies), (), 0)), MESSAGE_COLUMNS))
+    documents = sample_documents(bodies)
+    if not (columns := within_limits(name_columns(list(_columns(documents, (), 0)), MESSAGE_COLUMNS))):
+        return ()
+    sample = pa.array([text for text in documents if text != NULL], pa.binary())
+    for _ in range(2):
+        errors = [error for part in parse_bodies(sample, columns) for error in part.errors.drop_null().to_pylist()]
+        if 2 * len(errors) < len(sample):
+            return columns
+        failed = set(re.findall(r"column ([^:.\[]+)", "".join(errors)))
+        columns = tuple(replace(column, type=_STRING) if column.name in failed else column for column in columns)
+    return (Column("value", _STRING),)
 
 
 def sample_documents(bodies: pa.Array, message: MessageType | None = None) -> list[bytes]:
@@ -89,9 +101,8 @@ def _columns(values: Sequence[Any], path: JsonPath, level: int) -> Iterator[Colu
         return
     kinds = Counter(map(_kind, texts))
     kind, count = kinds.most_common(1)[0]
-    if level == 0 and kinds["object"]:  # a queue often has status texts among its documents
-        kind = "object"
-    elif kind not in ("object", "array") or count < MAJORITY * len(texts) or level >= MAX_LEVELS:
+    majority = MAJORITY if level else 0.5  # a queue often has status texts among its documents
+    if kind not in ("object", "array") or count < majority * len(texts) or level >= MAX_LEVELS:
         yield Column("", _scalar_type(texts, str(path[-1]) if path else ""), path)
         return
     yield from (_object_columns if kind == "object" else _array_columns)(Nodes(texts), path, level + 1)
@@ -150,7 +161,7 @@ def _scalar_type(texts: list[bytes], name: str) -> ColumnType:
 
 
 def _epoch_unit(numbers: Sequence[bytes]) -> str | None:
-    first, last = _PLAUSIBLE_NANOSECONDS
+    first, last = PLAUSIBLE_NANOSECONDS
     for unit, nanoseconds in EPOCH_UNITS.items():
         plausible = sum(first <= float(number) * nanoseconds <= last for number in numbers)
         if unit != "DAYS" and plausible and plausible >= MAJORITY * len(numbers):
@@ -159,7 +170,7 @@ def _epoch_unit(numbers: Sequence[bytes]) -> str | None:
 
 
 def _fitting(texts: Sequence[bytes], kind: ColumnType) -> int:
-    return len(texts) - len(convert_scalars(texts, kind, UTC)[1])
+    return len(texts) - len(convert_scalars(texts, kind, UTC, finite=True)[1])
 
 
 def _kind(text: bytes) -> str:
@@ -173,7 +184,8 @@ def name_columns(columns: Sequence[Column], reserved: Sequence[str], prefix: str
     """
     named: dict[str, Column] = {}
     for column in columns[:MAX_COLUMNS]:
-        name = column_name("_".join(map(str, column.path)) or "value").lower()
+        steps = ("topic", column.path[1]) if TOPIC in column.path else column.path
+        name = column_name("_".join(map(str, steps)) or "value").lower()
         name = name if name.strip("_") else f"field_{len(named) + 1}"
         while name in reserved:
             name = prefix + name

@@ -66,7 +66,7 @@ def move_column(column: Column, before: MessageType | None, after: MessageType) 
     from then on. The column is unchanged if it is computed, or if `after` is not a version of the same message as
     `before`.
     """
-    if column.expression or before is None or not is_new_version(before, after):
+    if column.source != "body" or before is None or not is_new_version(before, after):
         return column
     return _move(column, _Place(before.descriptor), _Place(after.descriptor))
 
@@ -182,7 +182,7 @@ def _is_inside(field: Column, column: Column) -> bool:
 
 
 def _reads_all(columns: Sequence[Column], fields: Sequence[Column]) -> bool:
-    read = [column for column in columns if not column.expression]
+    read = [column for column in columns if column.source == "body"]
     return all(any(col.path == field.path or _is_inside(field, col) for col in read) for field in fields)
 
 

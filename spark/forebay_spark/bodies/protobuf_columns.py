@@ -68,7 +68,9 @@ def check_columns(columns: Sequence[Column], message: MessageType) -> None:
     Such a column would always be null.
     """
     for column in columns:
-        if not column.expression:
+        if column.other_paths:
+            raise ValueError(f"column {column.name} has OR, which is for JSON: compute it with coalesce")
+        if column.source == "body":
             _check(column.name, column.path, column.type, message.descriptor)
 
 

@@ -28,7 +28,10 @@ As nanoseconds since the epoch, all of these dates are positive and fit in 64 bi
 _TIME = rf"{_DAY}[T ]([01]\d|2[0-3]):[0-5]\d:[0-5]\d"
 _OFFSET = r"(Z|[-+][01]\d:?[0-5]\d)"
 _EPOCH_FORMS = {"SECONDS": (11, "s"), "MILLISECONDS": (14, "ms"), "MICROSECONDS": (17, "us")}
-"""For each epoch unit: the maximum digits that keep a time below the year 9999, and Arrow's name of the unit."""
+"""For each epoch unit: the maximum digits that keep a time below the year 9999, and Arrow's name of the unit.
+
+A number with three digits fewer may be in a larger unit.
+"""
 _NO_TEXT = pa.nulls(1, pa.binary())[0]
 """A null Arrow scalar of the binary type.
 
@@ -36,10 +39,12 @@ It is not made with `pa.scalar`, which would import pandas in every Python worke
 """
 
 
-def convert_scalars(texts: Sequence[Any], kind: ColumnType, zone: tzinfo) -> tuple[pa.Array, dict[int, str]]:
+def convert_scalars(
+    texts: Sequence[Any], kind: ColumnType, zone: tzinfo, *, finite: bool = False
+) -> tuple[pa.Array, dict[int, str]]:
     """Convert JSON texts, which must be valid JSON, to a scalar type.
 
-    Return the values, and a problem for each index whose value does not fit.
+    Return the values, and a problem for each index whose value does not fit. With `finite`, NaN and infinity do not.
     """
     # No JSON text contains a zero byte.
     rest = pc.split_pattern(pa.array([b"\0".join(texts)]), b"\0").values[: len(texts)]
@@ -63,6 +68,11 @@ def convert_scalars(texts: Sequence[Any], kind: ColumnType, zone: tzinfo) -> tup
     if rest.null_count == len(rest):
         return values, {}
     others, problems = _convert_distinct(rest, kind, zone)
+    if finite and kind.has_floats:
+        refused = pc.invert(pc.is_finite(others)).fill_null(False)
+        for row in pc.indices_nonzero(refused).to_pylist():
+            problems[row] = describe_misfit(kind, texts[row], "to keep it, add ALLOW NAN")
+        others = pc.if_else(refused, None, others)
     return pc.coalesce(values, others), problems
 
 
@@ -103,7 +113,7 @@ def _usual_forms(kind: ColumnType, zone: tzinfo) -> Iterator[tuple[str, tuple[pa
         if zone is UTC:
             yield rf'"{_TIME}(\.\d{{1,6}})?"', (pa.timestamp("us"),)
         if form := _EPOCH_FORMS.get(kind.epoch_unit or "SECONDS"):
-            yield rf"\d{{9,{form[0]}}}", (pa.int64(), pa.timestamp(form[1]))
+            yield rf"\d{{{form[0] - 2},{form[0]}}}", (pa.int64(), pa.timestamp(form[1]))
         yield rf'"{_TIME}\.\d{{7,9}}{_OFFSET}"', (pa.timestamp("ns", "UTC"),)
 
 

@@ -11,6 +11,8 @@ import numpy as np
 from forebay.api.jobs.table_schema import EPOCH_UNITS, TIME_TYPES, ColumnType
 
 INTEGER_BITS = {"TINYINT": 8, "SMALLINT": 16, "INT": 32, "BIGINT": 64}
+PLAUSIBLE_NANOSECONDS = 10**18, 4 * 10**18
+"""The range of Unix times, in nanoseconds, for which a number is taken for a time: the years 2001 to 2096."""
 
 _NUMBER = re.compile(r"[-+]?(\d{1,400}(\.\d{0,400})?|\.\d{1,400})([eE][-+]?\d{1,3})?", re.ASCII)
 _NON_FINITE = re.compile(r"[-+]?(nan|inf|infinity)", re.IGNORECASE | re.ASCII)
@@ -96,6 +98,13 @@ def _epoch_time(number: Decimal, kind: ColumnType) -> date:
     if kind.name == "DATE" and not kind.epoch_unit:
         raise MisfitError("state its unit, e.g. DATE EPOCH DAYS")
     nanoseconds = math.floor(_EXACT.multiply(number, EPOCH_UNITS[kind.epoch_unit or "SECONDS"]))
+    first, last = PLAUSIBLE_NANOSECONDS
+    for unit in ("SECONDS", "MILLISECONDS", "MICROSECONDS") if nanoseconds < first else ():
+        if (
+            EPOCH_UNITS[unit] > EPOCH_UNITS[kind.epoch_unit or "SECONDS"]
+            and first <= number * EPOCH_UNITS[unit] <= last
+        ):
+            raise MisfitError(f"it seems to count {unit}")
     try:
         moment = _EPOCH + timedelta(microseconds=nanoseconds // 1000)
     except OverflowError:

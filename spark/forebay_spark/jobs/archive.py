@@ -8,6 +8,7 @@ consumers cannot read it until you run `forebay store release`. A run that fails
 import argparse
 import logging
 import threading
+from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
@@ -20,6 +21,7 @@ from forebay_spark.archive.destination import Archive, Destination
 from forebay_spark.archive.frontiers import FrontierWriter
 from forebay_spark.archive.job.archiver import ArchiveRun
 from forebay_spark.archive.job.arguments import body_schema
+from forebay_spark.archive.job.coverage import shown
 from forebay_spark.archive.job.reporting import status_reporter
 from forebay_spark.archive.job.rounds import Rounds
 from forebay_spark.archive.job.status import QueueStatus, StatusCallback
@@ -32,7 +34,7 @@ from forebay_spark.archive.tasks import run_here
 from forebay_spark.connector.connection import StoreConnection
 from forebay_spark.connector.missing import LOSS_CAUSES
 from forebay_spark.errors import OptionError
-from forebay_spark.runtime.result import JobResult
+from forebay_spark.runtime.result import JobResult, StatValue
 from forebay_spark.runtime.signals import stop_on_sigterm
 from forebay_spark.storage import UnfencedError, check_parquet_output
 
@@ -96,13 +98,21 @@ def archive(
         options.include_replays,
         options.clear_gaps_until,
         {} if isinstance(opened, ParquetArchive) else _announce(destination, sources, interval or 0),
+        options.drop_bodies,
     )
     status = Rounds(shared, sources, report, stop).run(interval)
     errors = [*zip(sources, (queue.error for queue in status.queues), strict=True), ("maintenance", status.error)]
     if not options.allow_data_loss:
         errors += zip(sources, map(_describe_new_gaps, status.queues), strict=True)
+    omissions: dict[str, Counter[str]] = defaultdict(Counter)
+    for kind, counts in (item for queue in status.queues for item in queue.omissions.items()):
+        omissions[kind].update(counts)
+    figures: dict[str, StatValue] = {
+        **status.totals,
+        **{kind: shown(counts) for kind, counts in omissions.items() if counts},
+    }
     # A continuous job has logged its errors, and was asked to end.
-    return JobResult(status.totals, [] if interval else [f"{name}: {error}" for name, error in errors if error])
+    return JobResult(figures, [] if interval else [f"{name}: {error}" for name, error in errors if error])
 
 
 def _announce(destination: Destination, sources: Sequence[Source], interval: float) -> dict[Source, FrontierWriter]:

@@ -121,7 +121,7 @@ def _check_same_definition(history: SchemaHistory, queues: Sequence[str], given:
     """
     for column in given:
         found = {col: queue for queue in queues for col in history.current(queue).columns if col.name == column.name}
-        if len({(col.path, col.expression) for col in found}) > 1:
+        if len({(col.field, col.expression) for col in found}) > 1:
             definitions = " and ".join(f"{queue} has {col}" for col, queue in found.items())
             raise OptionError(f"the queues differ in column {column.name} ({definitions}): specify --queue")
 

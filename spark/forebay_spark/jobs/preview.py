@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark.sql import SparkSession
 
-from forebay.api.jobs.table_schema import Column, format_schema
+from forebay.api.jobs.table_schema import MESSAGE_COLUMNS, Column, format_schema
 from forebay.client.store.client import Store
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.columns import full_schema, optional_fields, typed_schema, utc_dates, with_columns
@@ -29,8 +29,16 @@ from forebay_spark.archive.sources import DEFAULT_STORE
 from forebay_spark.archive.table import is_table, open_table, table_files, table_schema
 from forebay_spark.archive.tasks import RowTask
 from forebay_spark.bodies.coverage import unread_fields
-from forebay_spark.bodies.proposal import MAX_SAMPLE_BYTES, propose_schema, sample_documents
+from forebay_spark.bodies.nodes import Nodes
+from forebay_spark.bodies.proposal import (
+    MAX_SAMPLE_BYTES,
+    name_columns,
+    propose_schema,
+    sample_documents,
+    within_limits,
+)
 from forebay_spark.bodies.protobuf_columns import check_columns, propose_columns
+from forebay_spark.bodies.topics import propose_levels
 from forebay_spark.connector.connection import StoreConnection, StoreEndpoint
 from forebay_spark.connector.pages import decode_page
 from forebay_spark.errors import JobError, OptionError
@@ -74,12 +82,18 @@ def run(options: argparse.Namespace, spark: SparkSession | None) -> JobResult:
     stored = sample.stored
     schema = replace(given, time_zone=given.time_zone or stored.time_zone, message=given.message or stored.message)
     columns = _columns(schema, bodies)
+    if not schema.columns:
+        taken = [*MESSAGE_COLUMNS, *(column.name for column in columns)]
+        levels = name_columns(list(propose_levels(sample.messages["address"])), taken, "mqtt_")
+        columns = within_limits(columns + levels)
     rules = TableRows(full_schema(columns), columns, time_zone=schema.time_zone, message=schema.message)
     task = _PreviewTask(sample.messages, rules, options.rows)
     result = RowEvaluator(spark, rules)([task])[0] if rules.needs_sql else task()
-    unread = unread_fields(sample_documents(bodies, schema.message), columns)
+    unread = list(unread_fields(Nodes(sample_documents(bodies, schema.message)), columns))
     figures = {**result.values, **sample.figures, "fieldsUnread": len(unread)}
     details = {**result.details, "unread": unread[:MAX_SHOWN_FIELDS]}
+    if arrays := [column.name for column in columns if column.type.name == "ARRAY" and not column.hidden]:
+        details["arrays"] = arrays
     if sample.version:
         details |= {"tableSchema": format_schema(sample.stored.columns), "tableSchemaVersion": sample.version}
     return replace(result, values=figures, details=details)

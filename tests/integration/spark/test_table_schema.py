@@ -1,17 +1,24 @@
 """Changes of a table's schema, protobuf bodies, and the preview of a table."""
 
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
+from functools import partial
+from threading import Event
 
 import duckdb
 import polars as pl
 import pyarrow.dataset as ds
 import pytest
 
+from forebay_spark.__main__ import build_parser
+from forebay_spark.archive import delete_rows, read_archive
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.job.reporting import to_progress
 from forebay_spark.archive.maintenance import vacuum as delta_vacuum
 from forebay_spark.archive.progress import ArchiveError
 from forebay_spark.archive.schemas import changes as delta_schema
-from forebay_spark.errors import JobError, OptionError
+from forebay_spark.errors import JobError, MissedRowsError, OptionError
+from forebay_spark.jobs.archive import archive
 from support.common.commands import run_command
 from support.spark.archives import committed_files
 from support.spark.jobs import run_job
@@ -233,3 +240,47 @@ def test_preview_of_a_table_without_bodies_says_so(table):
     table.archive("--schema", "n INT", "--drop-bodies")
     with pytest.raises(JobError, match="--drop-bodies"):
         run_job(None, "preview", "--input", table.path)
+
+
+def test_run_with_only_a_new_column_gives_no_warning(renamed, caplog):
+    renamed.archive("--schema", "region STRING")
+    assert "--revert" not in caplog.text
+
+
+@pytest.mark.parametrize(("options", "key"), [((), "fieldsUnread"), (("--drop-bodies",), "fieldsDiscarded")])
+def test_renamed_field_is_reported(table, caplog, options, key):
+    table.publish(*[{"n": 1, "temperature": 20}] * 5, *[{"n": 1, "temp": 20}] * 120)
+    statuses = []
+    options = build_parser(["archive"]).parse_args(
+        ["archive", *table.source, "--output", str(table.path), "--schema", "n INT, temperature DOUBLE", *options]
+    )
+    figures = archive(options, Destination.open(options.output, None), statuses.append, Event()).values
+    assert (figures[key], figures["columnsEmpty"]) == ({"temp": 120}, {"temperature": 120})
+    [queue] = to_progress(statuses[-1]).given()["queues"]
+    assert (list(queue[key]), list(queue["columnsEmpty"])) == (["temp"], ["temperature"])
+    assert "the column temperature has stopped getting values" in caplog.text
+    assert ("is discarding the fields temp" in caplog.text) == (key == "fieldsDiscarded")
+
+
+def test_topic_column_is_backfilled_and_deleted_by_without_bodies(table):
+    table.publish({"n": 1}, {"m": 2})
+    table.archive("--schema", "n INT FROM n OR m", "--drop-bodies")
+    table.archive("--schema", "`设备` STRING FROM $topic[0], id INT FROM $topic")
+    condition = f"`设备` = '{table.queue}' AND n = 1"
+    with pytest.raises(MissedRowsError, match="cannot examine 2 rows"):
+        delete_rows(str(table.path), condition)
+    assert not table.backfill().failures
+    problem = f'column id: expected INT, found "{table.queue}"'
+    assert table.rows("n", "设备", "body", "body_error") == [(n, table.queue, None, problem) for n in (1, 2)]
+    assert delete_rows(str(table.path), condition) == 1
+
+
+def test_table_with_an_event_time_is_read_by_the_time_that_the_caller_chooses(spark, table):
+    today = datetime.now(UTC).date()
+    old, recent = today - timedelta(days=1000), today - timedelta(days=3)
+    table.publish(*({"été": f"{day}T00:00:00Z"} for day in (old, recent, today)))
+    table.archive("--schema", "été TIMESTAMP", "--event-time", "été")
+    read = partial(read_archive, spark, str(table.path), since=old, until=today)
+    with pytest.raises(OptionError, match='pass by="event"'):
+        read()
+    assert (read(by="event").count(), read(by="receipt").count()) == (2, 0)

@@ -1,3 +1,5 @@
+import pytest
+
 from forebay.console.kinds import KINDS
 from forebay.console.kinds.compaction import facts, tables
 from forebay.console.merge import build_snapshot
@@ -16,3 +18,16 @@ def test_compaction_page_shows_the_bytes_before_and_after_the_last_run():
         ["hub/west", "6.8 KiB", "600 B"],
         ["hub/east", "2.0 KiB", "300 B"],
     ]
+
+
+@pytest.mark.parametrize(
+    "status",
+    [
+        {"lastRun": run(State.SUCCEEDED, figures={"fieldsDiscarded": {"temp": 3}, "columnsEmpty": {"t": 3}}).status()},
+        {"archive": {"queues": [{"store": "a", "queue": "b", "fieldsDiscarded": ["temp"], "columnsEmpty": ["t"]}] * 2}},
+    ],
+)
+def test_compaction_page_names_discarded_fields_and_empty_columns(status):
+    ref = Ref("Compaction", "n", "lake")
+    shown = facts(build_snapshot(KINDS, [Resource(ref, ON_SPILL, status=status)], [], []).items[ref])
+    assert (shown["Fields that are being discarded"], shown["Columns that get no values"]) == ("temp", "t")

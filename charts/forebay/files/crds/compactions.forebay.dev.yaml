@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:32ff028953cd429321df998afac959cd0902791f7de03e19d854631278cd052b
+    forebay.dev/checksum: sha256:41845421a8945b84168e29e08eadac386805143960be4e397e175ee6ef2fb56e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -334,9 +334,9 @@ spec:
                     - parquet
                     - delta
                   bodySchema:
-                    description: Columns to read from bodies or to compute with Spark SQL, e.g. `watts INT FROM energy.power,
-                      kw DOUBLE AS watts / 1000`. Columns can be added or widened later. A value that does not fit is null,
-                      and its row keeps the body and the error.
+                    description: Columns to read from bodies and topics, or to compute with Spark SQL, e.g. `device STRING
+                      FROM $topic[1], watts INT FROM energy.power, kw DOUBLE AS watts / 1000`. Columns can be added or widened
+                      later. A value that does not fit is null, and its row keeps the body and the error.
                     type: string
                     maxLength: 16384
                   protobuf:
@@ -2283,6 +2283,31 @@ spec:
                           type: integer
                           minimum: 0
                           maximum: 9007199254740992
+                        fieldsUnread:
+                          description: JSON fields that no column reads. Their values remain in the column `body`. The ten
+                            newest are listed.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 64
+                          maxItems: 1000
+                          x-kubernetes-list-type: atomic
+                        fieldsDiscarded:
+                          description: JSON fields that no column reads, and that are being discarded because of `dropBodies`.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 64
+                          maxItems: 1000
+                          x-kubernetes-list-type: atomic
+                        columnsEmpty:
+                          description: Columns that have no value in the latest 100 rows, or in any row of this run.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 64
+                          maxItems: 1000
+                          x-kubernetes-list-type: atomic
                         gaps:
                           description: Number of recorded gaps that an administrator has not cleared. A gap means that messages
                             or changes are missing from the archive.

@@ -107,8 +107,8 @@ _SCHEMA = (
     Option(
         "--schema",
         "COLUMNS",
-        "Delta: columns read from bodies or computed with Spark SQL, e.g. "
-        "'watts INT FROM energy.power, kw DOUBLE AS watts / 1000'.",
+        "Delta: columns read from bodies and topics, or computed with Spark SQL, e.g. "
+        "'device STRING FROM $topic[1], watts INT FROM energy.power, kw DOUBLE AS watts / 1000'.",
         Kind.COLUMNS,
         field="body_schema",
     ),

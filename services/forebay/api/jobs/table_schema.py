@@ -4,6 +4,7 @@ The operator validates a schema with this module too, so it needs neither Spark 
 """
 
 import re
+import unicodedata
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import NoReturn
@@ -40,6 +41,12 @@ JsonPath = tuple[str | int, ...]
 An empty path means the whole document.
 """
 
+TOPIC, REST = "\0topic", "\0rest"
+"""The first step of a path into a message's topic, and the last step of one that reads from a level to the end.
+
+No field of a schema can have these names.
+"""
+
 _SIMPLE_TYPES = ("BOOLEAN", "TINYINT", "SMALLINT", "INT", "BIGINT", "FLOAT", "DOUBLE", "STRING", "DATE", "TIMESTAMP")
 _SYNONYMS = {"INTEGER": "INT", "LONG": "BIGINT", "NUMERIC": "DECIMAL", "TEXT": "STRING", "VARCHAR": "STRING"}
 _TYPES = f"{', '.join(_SIMPLE_TYPES)}, DECIMAL(12,2), ARRAY<TYPE>, MAP<STRING, TYPE> or STRUCT<name: TYPE, ...>"
@@ -65,6 +72,11 @@ class ColumnType:
         """Create a collection type whose values have the type `element`. `name` is `ARRAY` or `MAP`."""
         return cls(name, members=(Column("element", element),))
 
+    @property
+    def has_floats(self) -> bool:
+        """Whether the type is or contains `FLOAT` or `DOUBLE`."""
+        return self.name in ("FLOAT", "DOUBLE") or any(member.type.has_floats for member in self.members)
+
     def __str__(self) -> str:
         if self.name == "ARRAY":
             return f"ARRAY<{self.members[0].type}>"
@@ -84,7 +96,7 @@ class Column:
     name: str
     type: ColumnType
     path: JsonPath = ()
-    """The location of the column's value in a JSON message body.
+    """The location of the column's value in a JSON message body, or in the topic if it begins with `TOPIC`.
 
     By default, it is the field with the column's name. A `FROM` clause sets another location.
     """
@@ -92,18 +104,34 @@ class Column:
     """The Spark SQL expression that computes this column, or empty if the column is read from the message body."""
     hidden: bool = False
     """Whether the column serves only as an input of computed columns, and is not stored in the table."""
+    other_paths: tuple[JsonPath, ...] = ()
+    """The paths to try in order if a body has no value at `path`."""
+    allows_nan: bool = False
+    """Whether NaN and infinity in a JSON body are values of the column, instead of misfits."""
+
+    @property
+    def source(self) -> str:
+        """The standard column from which this one is read: `body` or `address`. Empty if it is computed."""
+        return "" if self.expression else "address" if self.path[:1] == (TOPIC,) else "body"
 
     @property
     def field(self) -> str:
         """The column's JSON path as text, as it is written after `FROM` in a schema, e.g. `energy.power`."""
-        steps = (f"[{step}]" if isinstance(step, int) else f".{_quote(step)}" for step in self.path)
-        return f"${''.join(steps)}".removeprefix("$.")
+        return " OR ".join(map(format_path, (self.path, *self.other_paths)))
 
     def __str__(self) -> str:
         if self.expression:
-            return f"{self.name} {self.type} AS {self.expression}"
-        source = "" if self.path == (self.name,) else f" FROM {self.field}"
-        return f"{self.name} {self.type}{source}{' HIDDEN' if self.hidden else ''}"
+            return f"{_quote(self.name)} {self.type} AS {self.expression}"
+        source = "" if (self.path, *self.other_paths) == ((self.name,),) else f" FROM {self.field}"
+        return f"{_quote(self.name)} {self.type}{source}{' ALLOW NAN' * self.allows_nan}{' HIDDEN' * self.hidden}"
+
+
+def format_path(path: JsonPath) -> str:
+    """Return a path as it is written after `FROM`, e.g. `energy.power` or `$topic[1]`."""
+    if path[:1] == (TOPIC,):
+        return f"$topic[{path[1]}{':' * (REST in path)}]" if path[1:] else "$topic"
+    steps = (f"[{step}]" if isinstance(step, int) else f".{_quote(step)}" for step in path)
+    return f"${''.join(steps)}".removeprefix("$.")
 
 
 def _quote(field: str) -> str:
@@ -112,8 +140,8 @@ def _quote(field: str) -> str:
 
 def column_name(field: str) -> str:
     """Return a name for a JSON field that every reader of a table accepts, such as `PM2_5` for `PM2.5`."""
-    name = re.sub(r"[^A-Za-z0-9_]", "_", field)
-    return name if _NAME.fullmatch(name) else f"_{name}"
+    name = "".join(char if unicodedata.category(char).startswith(("L", "M", "Nd")) else "_" for char in field)
+    return name if name[:1].isalpha() or name.startswith("_") else f"_{name}"
 
 
 def names_in(expression: str) -> set[str]:
@@ -124,8 +152,8 @@ def names_in(expression: str) -> set[str]:
 def parse_schema(text: str, *, max_length: int = MAX_SCHEMA_LENGTH) -> tuple[Column, ...]:
     """Parse the text of a table schema, a comma-separated list of column definitions.
 
-    Each definition is `NAME TYPE [FROM PATH] [HIDDEN]` or `NAME TYPE AS SQL`. Raises `ValueError`, with a remedy in its
-    message, if the schema is invalid.
+    Each definition is `NAME TYPE [FROM PATH [OR PATH]...] [ALLOW NAN] [HIDDEN]` or `NAME TYPE AS SQL`. Raises
+    `ValueError`, with a remedy in its message, if the schema is invalid.
     """
     if len(text) > max_length:
         raise ValueError(f"the schema has {len(text)} characters; use at most {max_length}")
@@ -207,8 +235,14 @@ class _Parser:
             if re.search(r"(TIMESTAMP|DATE) EPOCH | FROM ", str(kind)):
                 raise ValueError(f"{name} is computed, so EPOCH and FROM do not apply; convert it in the expression")
             return Column(name, kind, expression=self._expression(name))
-        path = self._path() if self._accept("FROM") else (field,)
-        return Column(name, kind, path, hidden=depth == 0 and self._accept("HIDDEN"))
+        paths = [self._path() if self._accept("FROM") else (field,)]
+        while depth == 0 and self._accept("OR"):
+            paths.append(self._path())
+        if any(TOPIC in path for path in paths) and (depth or kind.members or paths[1:]):
+            raise ValueError(f"{name} reads $topic; make it a column of its own, with a simple type and without OR")
+        if allows_nan := depth == 0 and kind.has_floats and self._accept("ALLOW"):
+            self.expect("NAN")
+        return Column(name, kind, paths[0], "", depth == 0 and self._accept("HIDDEN"), tuple(paths[1:]), allows_nan)
 
     def _field(self, expected: str = "the name of a JSON field, in backquotes if it has special characters") -> str:
         if not re.fullmatch(r"`.+`|\w+", self._next):
@@ -217,6 +251,8 @@ class _Parser:
 
     def _path(self) -> JsonPath:
         steps: list[str | int] = [] if self._accept("$") or self._next == "[" else [self._field()]
+        if not steps and self._accept("TOPIC"):
+            return self._topic_path()
         while len(steps) <= MAX_PATH_STEPS:
             if self._accept("."):
                 if self._next.isdecimal():
@@ -228,6 +264,14 @@ class _Parser:
             else:
                 return tuple(steps)
         raise ValueError(f"a path is too long; use at most {MAX_PATH_STEPS} steps")
+
+    def _topic_path(self) -> JsonPath:
+        if not self._accept("["):
+            return (TOPIC,)
+        level = self._number("level", 0, 999)
+        path = (TOPIC, level, REST) if self._accept(":") else (TOPIC, level)
+        self.expect("]", "$topic[1] for one level, or $topic[1:] for the rest from that level on")
+        return path
 
     def _expression(self, name: str) -> str:
         """Parse a computed column's SQL expression, which ends at the next comma outside brackets and quotes.

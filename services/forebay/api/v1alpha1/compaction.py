@@ -307,8 +307,8 @@ class ArchiveOptions(Model):
     the existing archive, or to `delta`. On Azure and Google, it is always `delta`.
     """
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
-    """Columns to read from bodies or to compute with Spark SQL, e.g.
-    `watts INT FROM energy.power, kw DOUBLE AS watts / 1000`.
+    """Columns to read from bodies and topics, or to compute with Spark SQL, e.g.
+    `device STRING FROM $topic[1], watts INT FROM energy.power, kw DOUBLE AS watts / 1000`.
 
     Columns can be added or widened later. A value that does not fit is null, and its row keeps the body and the error.
     """
@@ -372,7 +372,7 @@ class ArchiveOptions(Model):
         field = "bodySchema"
         try:
             columns = parse_schema(self.body_schema)
-            if self.drop_bodies and all(column.expression for column in columns):
+            if self.drop_bodies and all(column.source != "body" for column in columns):
                 yield "dropBodies", "would leave nothing of a body; add some of its fields to bodySchema"
             field = "eventTime"
             if self.event_time is not None:

@@ -391,6 +391,12 @@ class ArchiveQueueProgress(Model):
 
     About the last thousand rows are counted. Absent if it is 0.
     """
+    fields_unread: Items[Annotated[str, PlainText(64)]] | None = None
+    """JSON fields that no column reads. Their values remain in the column `body`. The ten newest are listed."""
+    fields_discarded: Items[Annotated[str, PlainText(64)]] | None = None
+    """JSON fields that no column reads, and that are being discarded because of `dropBodies`."""
+    columns_empty: Items[Annotated[str, PlainText(64)]] | None = None
+    """Columns that have no value in the latest 100 rows, or in any row of this run."""
     gaps: Count | None = None
     """Number of recorded gaps that an administrator has not cleared.
 

@@ -32,6 +32,8 @@ def print_preview(result: Mapping[str, Any]) -> None:
         print_table("", ["column", *(f"row {n + 1}" for n in range(len(rows)))], zip(names, *rows, strict=True))
     if empty := [name for name, count in result["nulls"].items() if count == result["sampled"]]:
         echo(f"\nNull in every row: {', '.join(empty)}")
+    for name in result.get("arrays", ())[:1]:
+        echo(f'\nFor one row per element, select explode(`{name}`) in Spark, or unnest("{name}") in DuckDB.')
     _print_omissions(result)
     echo(f"\nMisfits: {result['bodyErrors']} of {result['sampled']} sampled messages")
     if result["misfits"]:

@@ -16,6 +16,11 @@ HEALTH = {
     **dict.fromkeys(("Failed", "DeadlineExceeded", "SubmissionFailed"), Health.FAILED),
     "Retrying": Health.WARNING,
 }
+OMISSIONS = {
+    "fieldsUnread": "Fields that no column reads",
+    "fieldsDiscarded": "Fields that are being discarded",
+    "columnsEmpty": "Columns that get no values",
+}
 NO_OPERATOR = "Without a cluster, only continuous archives and thresholds of compact-spill run. See `forebay spark`."
 
 
@@ -51,6 +56,7 @@ def facts(item: Item) -> dict[str, Cell]:
     archive = item.data.get("archive", {})
     figures = archive.get("figures", {})
     size = total_stored_bytes(item.data.get("lastRun", {}).get("figures", {}))
+    reports = archive.get("queues") or [item.data.get("lastRun", {}).get("figures", {})]
     return {
         "Job": item.spec("job"),
         "Target": f"{item.spec('targetRef', 'kind')} {item.spec('targetRef', 'name')}",
@@ -63,6 +69,10 @@ def facts(item: Item) -> dict[str, Cell]:
         "Last commit": archive.get("lastCommit", ""),
         "Rows in this run": Number(figures["rows"]) if "rows" in figures else "",
         "Bodies that do not fit the schema": figures.get("bodyErrors") or "",
+        **{
+            label: ", ".join(dict.fromkeys(name for report in reports for name in report.get(key, ())))
+            for key, label in OMISSIONS.items()
+        },
     }
 
 

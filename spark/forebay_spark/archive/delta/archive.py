@@ -6,7 +6,6 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
 
-from forebay.api.jobs.table_schema import format_schema
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay_spark.archive.delta.ledger import DeltaLedger, TableCommits
 from forebay_spark.archive.delta.log import DeltaLog, create_table
@@ -16,7 +15,7 @@ from forebay_spark.archive.maintenance.housekeeping import Maintenance
 from forebay_spark.archive.progress import Progress, parquet_queues
 from forebay_spark.archive.protected_files import table_queues
 from forebay_spark.archive.schemas.changes import apply_options
-from forebay_spark.archive.schemas.history import BodySchema
+from forebay_spark.archive.schemas.history import BodySchema, SchemaHistory
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.sources import Source
@@ -52,9 +51,10 @@ class DeltaArchive:
         self._ledgers: dict[Source, DeltaLedger] = {}
         with self._log.latest() as table:
             settings = options.settings(table, queues, table_queues(storage, root))
+        history = SchemaHistory.from_properties(settings.properties)
         for queue, rules in settings.rules.items():
             destination.check_rules(rules)
-            _note_differences(queue, options.schema, rules)
+            _note_differences(queue, history.interpreted(options.schema, queue), rules)
         apply_options(destination, self._log, options, queues)
         self._options = options
         self._maintenance = Maintenance(destination, self._log, queues)
@@ -106,7 +106,8 @@ def _note_differences(queue: str, given: BodySchema, rules: TableRows) -> None:
 
     The warning names the table's columns, time zone or descriptor set that the job uses although others were given.
     """
-    kept = [format_schema([column]) for column in rules.columns if given.columns and column not in given.columns]
+    named = {column.name.lower(): column for column in given.columns}
+    kept = [str(column) for column in rules.columns if named.get(column.name.lower(), column) != column]
     if given.time_zone not in ("", rules.time_zone):
         kept.append(f"the time zone {rules.time_zone}")
     if given.message not in (None, rules.message):

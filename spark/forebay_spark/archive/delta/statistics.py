@@ -13,7 +13,6 @@ import msgspec
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
 
-from forebay.api.jobs.table_schema import column_name
 from forebay_spark.archive.columns import TIMESTAMP, file_schema
 
 STATISTICS_PROPERTY = "delta.dataSkippingStatsColumns"
@@ -40,7 +39,9 @@ def bounded_columns(schema: pa.Schema) -> pa.Schema:
     in the table property `delta.dataSkippingStatsColumns`.
     """
     fields = [
-        field for field in file_schema(schema) if _has_order(field.type) and column_name(field.name) == field.name
+        field
+        for field in file_schema(schema)
+        if _has_order(field.type) and field.name.isascii() and field.name.isidentifier()
     ]
     return pa.schema(fields[:MAX_COLUMNS])
 

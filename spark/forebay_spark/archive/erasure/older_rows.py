@@ -203,7 +203,7 @@ class ColumnSearch:
 
         Rows whose message body does not fit the column's type are left out, because a backfill cannot fill them either.
         """
-        others = [] if self._column.expression else ["body"]
+        others = [] if self._column.expression else [self._column.source]
         schema = pa.schema([*self._typed, *map(TABLE_SCHEMA.field, ["body_error", *others])])
         for rows in _read(file, schema):
             yield rows.filter(self._is_candidate(rows))
@@ -223,7 +223,7 @@ class ColumnSearch:
         is_candidate &= self._is_older(rows, CLOCK_MARGIN)
         if self._column.expression or not is_candidate.any():
             return stored, np.zeros(len(rows), np.bool_)
-        parsed = self._rules.read_column(pc.if_else(is_candidate, rows["body"], None), self._column)
+        parsed = self._rules.read_column(pc.if_else(is_candidate, rows[self._column.source], None), self._column)
         parsed = conform_array(parsed, stored.type)
         if not self._is_redefined:
             return keep_values(parsed, stored)
@@ -238,7 +238,7 @@ class ColumnSearch:
         """
         if self._column.expression or not len(rows):
             return 0
-        parsed = self._rules.read_column(rows["body"], self._column)
+        parsed = self._rules.read_column(rows[self._column.source], self._column)
         pairs = zip(self._named_parts(parsed), self._named_parts(rows[self.name]), strict=True)
         lacking = [keep_values(in_body, stored, None)[1] for in_body, stored in pairs]
         return int(np.any(lacking, axis=0).sum())
@@ -251,7 +251,8 @@ class ColumnSearch:
         """
         tests = [self._is_candidate(rows), self._is_older(rows), self._has_null(rows)]
         if not self._column.expression:
-            if self._is_in_first_schema:  # bodies are dropped only once there is a schema
+            # Bodies are dropped only once there is a schema, and topics never are.
+            if self._is_in_first_schema or self._column.source == "address":
                 return np.zeros(len(rows), np.bool_)
             tests.append(_mask(rows["body"].is_null()))
         elif self._is_in_first_schema:  # a row from before any schema has neither values nor errors
@@ -272,7 +273,7 @@ class ColumnSearch:
         return candidates, older
 
     def _is_candidate(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
-        is_misfit = _mask(pc.match_substring_regex(rows["body_error"], rf"column \Q{self.name}\E\W"))
+        is_misfit = _mask(pc.match_substring_regex(rows["body_error"], rf"column \Q{self.name}\E[:.,\[]"))
         return self._may_lack_value(rows) & ~is_misfit
 
     def _is_older(self, rows: pa.RecordBatch, margin: timedelta = timedelta()) -> NDArray[np.bool_]:

@@ -118,7 +118,7 @@ def _completed(rows: pa.Table, queue: str, rules: TableRows) -> pa.Table:
     partition = {"queue": pa.repeat(queue, len(batch)), "date": utc_dates(batch["timestamp"])}
     # No backfill reaches these files, so the columns that were added later are read from the bodies.
     added = (col for col in rules.columns if not (col.name in batch.schema.names or col.expression or col.hidden))
-    filled = {column.name: rules.read_column(batch["body"], column) for column in added}
+    filled = {column.name: rules.read_column(batch[column.source], column) for column in added}
     complete = conform(with_columns(batch, partition | filled), rules.schema)
     if rules.event_time:
         complete = with_columns(complete, {"date": rules.dates(complete)})

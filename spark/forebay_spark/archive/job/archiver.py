@@ -24,6 +24,7 @@ from forebay_spark.archive.destination import Archive, Count, Destination, Ledge
 from forebay_spark.archive.files import DataFile, verify_files
 from forebay_spark.archive.frontiers import FrontierWriter
 from forebay_spark.archive.gaps import Gap, append_gap
+from forebay_spark.archive.job.coverage import EMPTY_ROWS, Coverage, shown
 from forebay_spark.archive.job.misfits import MisfitShare
 from forebay_spark.archive.progress import Progress, QueueLayout
 from forebay_spark.archive.replay_key import ensure_marks
@@ -62,6 +63,7 @@ class ArchiveRun:
 
     Empty in the format `parquet`, which has no streaming readers.
     """
+    drops_bodies: bool = False
 
 
 @dataclass(frozen=True)
@@ -109,6 +111,9 @@ class QueueArchiver:
         """The queue's records of missing messages that the user has not cleared."""
         self.source = source
         self.misfits = MisfitShare()
+        self._coverage = Coverage()
+        self._warned: set[str] = set()
+        self.omissions: Mapping[str, Mapping[str, int]] = {}
         self.lag: int | None = None
         self.last_commit: datetime | None = None
 
@@ -216,6 +221,7 @@ class QueueArchiver:
                 continue
             self._note_misfits(figures)
             self._note_replays(figures)
+            self._note_omissions(results)
             figures.update(batches=int(not batch.is_empty), filesWritten=len(files))
             self._count({**figures, "messagesLost": missing.lost, "messagesExpired": missing.expired})
             if frontier:
@@ -275,6 +281,24 @@ class QueueArchiver:
         if figures["replaysSkipped"] and not self._has_skipped:
             self._has_skipped = True
             log.warning("%s: replayed messages are not archived again without --include-replays", self.source)
+
+    def _note_omissions(self, results: Sequence[Written]) -> None:
+        for result in results:
+            if result.coverage.columns != self._coverage.columns:
+                self._coverage = Coverage(result.coverage.columns)
+            self._coverage.add(result.coverage)
+        unread, empty = self._coverage.unread, self._coverage.empty
+        if self._run.drops_bodies and unread and "" not in self._warned:
+            self._warned.add("")
+            log.warning("%s: --drop-bodies is discarding the fields %s", self.source, ", ".join(shown(unread)))
+        for name in empty.keys() - self._warned:
+            if EMPTY_ROWS <= empty[name] < self._coverage.rows:
+                self._warned.add(name)
+                log.warning("%s: the column %s has stopped getting values: was its field renamed?", self.source, name)
+        self.omissions = {
+            "fieldsDiscarded" if self._run.drops_bodies else "fieldsUnread": unread,
+            "columnsEmpty": empty,
+        }
 
     def _note_misfits(self, figures: Counter[str]) -> None:
         before = self.misfits.percent or 0

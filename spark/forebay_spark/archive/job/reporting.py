@@ -20,6 +20,7 @@ from forebay.api.v1alpha1.status import MAX_ARCHIVE_ERROR, ArchiveProgress, Arch
 from forebay.common.errors import AddressError
 from forebay.common.network.address import Address, parse_address
 from forebay.runtime.monitoring.metrics import LoopCollector
+from forebay_spark.archive.job.coverage import shown
 from forebay_spark.archive.job.status import ArchiveStatus, StatusCallback
 from forebay_spark.errors import OptionError
 
@@ -75,6 +76,9 @@ def to_progress(status: ArchiveStatus) -> ArchiveProgress:
             lag=queue.lag,
             last_commit=_time(queue.last_commit) if queue.last_commit else None,
             misfit_percent=queue.misfit_percent or None,
+            fields_unread=tuple(shown(queue.omissions.get("fieldsUnread", {}))) or None,
+            fields_discarded=tuple(shown(queue.omissions.get("fieldsDiscarded", {}))) or None,
+            columns_empty=tuple(shown(queue.omissions.get("columnsEmpty", {}))) or None,
             gaps=len(queue.gaps) or None,
             missing_messages=sum(gap.messages for gap in queue.gaps) or None,
             last_gap=_time(queue.gaps[-1].found_at) if queue.gaps else None,

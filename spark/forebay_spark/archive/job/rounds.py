@@ -224,6 +224,7 @@ class Rounds:
                 archiver.misfits.percent,
                 archiver.gaps,
                 archiver.new_gaps,
+                archiver.omissions,
             )
             for archiver, worker in zip(self._archivers, self._workers, strict=True)
         )

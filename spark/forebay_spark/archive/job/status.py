@@ -1,7 +1,7 @@
 """The status that an archive job reports while it runs."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 
 from forebay_spark.archive.gaps import Gap
@@ -50,6 +50,8 @@ class QueueStatus:
     """The queue's records of missing messages that the user has not cleared, including those from earlier runs."""
     new_gaps: tuple[Gap, ...] = ()
     """The queue's records of missing messages that this run has added, and that the user has not cleared."""
+    omissions: Mapping[str, Mapping[str, int]] = field(default_factory=dict)
+    """Numbers of messages by field or column, under the keys `fieldsUnread`, `fieldsDiscarded` and `columnsEmpty`."""
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ The steps that need Spark SQL, which are computed columns and constraints, are i
 """
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, timedelta, tzinfo
@@ -131,33 +132,41 @@ class TableRows:
             and set(self.schema.names) <= set(later.schema.names)
         )
 
-    def parse(self, rows: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
+    def parse(self, rows: pa.RecordBatch, unread: Counter[str] | None = None) -> Iterator[pa.RecordBatch]:
         """Parse each row's `body`, and yield the rows with the parsed columns and `body_error` set.
 
-        If the event time is one of the parsed columns, `date` is updated too. A row without a body keeps its values.
+        If the event time is one of the parsed columns, `date` is updated too. A row without a body keeps the values
+        that came from it. The JSON fields that no column reads are counted in `unread`.
         """
         if not (fields := [column for column in self.columns if not column.expression]):
             yield self._fill(rows, {"body_error": pa.nulls(len(rows), pa.string())})
             return
         start = 0
-        for columns, errors in parse_bodies(rows["body"], fields, self._zone, self.message):
+        addresses = rows["address"] if any(column.source == "address" for column in fields) else None
+        chunks = parse_bodies(rows["body"], fields, self._zone, self.message, addresses=addresses, unread=unread)
+        for columns, errors in chunks:
             part = self._fill(rows.slice(start, len(errors)), {"body_error": errors, **columns})
             start += len(errors)
             has_event_time = self.event_time in columns and self.event_time not in self.preserved
             yield with_columns(part, {"date": self.dates(part)}) if has_event_time else part
 
-    def read_column(self, bodies: pa.Array, column: Column) -> pa.Array:
-        """Parse message bodies, and return the value that each one gives for `column`.
+    def read_column(self, sources: pa.Array, column: Column) -> pa.Array:
+        """Return the value that each body or routing key gives for `column`. Its `source` says which it needs.
 
         The column must be stored in the table, and must not be computed by a SQL expression.
         """
-        parts = [columns[column.name] for columns, _ in parse_bodies(bodies, [column], self._zone, self.message)]
+        chunks = parse_bodies(sources, [column], self._zone, self.message, addresses=sources)
+        parts = [columns[column.name] for columns, _ in chunks]
         values = conform_array(pa.concat_arrays(parts), self.schema.field(column.name).type)
-        return pc.if_else(bodies.is_null(), pa.nulls(len(values), values.type), values)
+        return pc.if_else(sources.is_null(), pa.nulls(len(values), values.type), values)
 
     @property
     def _zone(self) -> tzinfo:
         return UTC if self.time_zone in ("", "UTC", "Etc/UTC") else ZoneInfo(self.time_zone)
+
+    @property
+    def _topic_columns(self) -> set[str]:
+        return {column.name for column in self.columns if column.source == "address"}
 
     def _fill(self, rows: pa.RecordBatch, parsed: Mapping[str, pa.Array]) -> pa.RecordBatch:
         columns = {name: values for name, values in parsed.items() if name not in self.preserved}
@@ -165,12 +174,13 @@ class TableRows:
             return with_columns(rows, columns)
         errors = columns.pop("body_error")
         stored = {name: rows[name] for name in columns if name in rows.schema.names}
-        unchanged = rows["body"].is_null()
-        if self.may_be_shared:
-            unchanged = pc.or_(unchanged, self._foreign(rows, errors))
+        is_foreign = self._foreign(rows, errors) if self.may_be_shared else pa.repeat(False, len(rows))
+        unchanged = pc.or_(rows["body"].is_null(), is_foreign)
         kept = np.zeros(len(rows), np.bool_)
         for name, old in stored.items():
-            new = pc.if_else(unchanged, old, conform_array(columns[name], old.type))
+            new = pc.if_else(
+                is_foreign if name in self._topic_columns else unchanged, old, conform_array(columns[name], old.type)
+            )
             if name in self.completed:
                 new = pc.if_else(old.is_valid(), old, new)
             elif self.keeps_values:
@@ -193,9 +203,11 @@ class TableRows:
         there are such rows and the backfill includes a computed column, which would alter them.
         """
         filled = [col for col in self.columns if not col.hidden and col.name not in self.preserved]
-        has_values = reduce(pc.or_, (rows[col.name].is_valid() for col in filled), pa.repeat(False, len(rows)))
+        values = (rows[col.name].is_valid() for col in filled if col.source != "address")
+        has_values = reduce(pc.or_, values, pa.repeat(False, len(rows)))
         was_unread = pc.match_substring(rows["body_error"], NOTHING_READ).fill_null(False)
-        is_foreign = pc.and_not(pc.and_(pc.equal(errors, NOTHING_READ).fill_null(False), has_values), was_unread)
+        is_foreign = pc.and_not(pc.and_(pc.starts_with(errors, NOTHING_READ).fill_null(False), has_values), was_unread)
+        is_foreign = pc.and_(is_foreign, rows["body"].is_valid()) if self._topic_columns else is_foreign
         if is_foreign.true_count and any(col.expression for col in filled):
             raise ArchiveError("its rows seem to have another job's schema: add --queue, --revert and its --schema")
         return is_foreign
@@ -207,18 +219,20 @@ class TableRows:
         the old errors.
         """
         filled = {column.name for column in self.columns} - self.preserved - self.completed
-        computed = filled & {column.name for column in self.computed}
-        fields = (rows[col.name].is_valid() for col in self.columns if not col.expression and not col.hidden)
+        bodiless = filled & {column.name for column in self.columns if column.source != "body"}
+        fields = (rows[col.name].is_valid() for col in self.columns if col.source == "body" and not col.hidden)
         has_values = reduce(pc.or_, fields, pa.repeat(False, len(rows))).to_numpy(zero_copy_only=False)
         is_unchanged = unchanged.to_numpy(zero_copy_only=False)
-        errors = pc.if_else(unchanged, None, found).to_numpy(zero_copy_only=False)
+        errors = found.to_numpy(zero_copy_only=False)
         stored = rows["body_error"].to_numpy(zero_copy_only=False)
         for row in pc.indices_nonzero(pc.or_(rows["body_error"].is_valid(), found.is_valid())).to_pylist():
+            renewed = bodiless if is_unchanged[row] else filled
             # A body that an earlier schema could read is no misfit as a whole.
-            parts = [part for name, part in _parts(errors[row]) if (name in filled if name else not has_values[row])]
+            was_read = is_unchanged[row] or has_values[row]
+            parts = [part for name, part in _parts(errors[row]) if (name in renewed if name else not was_read)]
             for name, part in _parts(stored[row]):
                 if name:
-                    stands = name not in (computed if is_unchanged[row] else filled)
+                    stands = name not in renewed
                 else:
                     stands = is_unchanged[row] or (bool(self.preserved) and part != NOTHING_READ)
                 if stands and part not in parts:
@@ -245,5 +259,5 @@ def _parts(error: str | None) -> Iterator[tuple[str, str]]:
     The name is empty for an error that names no column.
     """
     for part in _ERROR_BOUNDARY.split(error) if error else ():
-        named = re.match(r"column (\w+)", part)
+        named = re.match(r"column ([^\s:.,\[]+)", part)
         yield named[1] if named else "", part

@@ -121,7 +121,7 @@ class TableOptions:
                 check_event_time(bodies.columns, event_time)
         except ValueError as error:
             raise OptionError(f"invalid event time: {error}") from None
-        if self.drop_bodies and all(column.expression for column in bodies.columns):
+        if self.drop_bodies and all(column.source != "body" for column in bodies.columns):
             raise OptionError("--drop-bodies would leave nothing of a body: add --schema with some of its fields")
         schema = _extend(schema, bodies.columns)
         columns = (

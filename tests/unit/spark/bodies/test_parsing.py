@@ -50,7 +50,7 @@ def parse(schema, bodies, zone=UTC):
         ("INT", "1.20e2", 120),
         ("TINYINT", "-128", -128),
         ("DOUBLE", '"21.5"', 21.5),
-        ("DOUBLE", "-Infinity", -math.inf),
+        ("DOUBLE ALLOW NAN", "-Infinity", -math.inf),
         ("BOOLEAN", '"True"', True),
         ("STRING", '""', ""),
         ("STRING", "1.10", "1.10"),

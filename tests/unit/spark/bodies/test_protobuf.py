@@ -2,6 +2,7 @@
 
 import gzip
 import math
+from dataclasses import replace
 from datetime import UTC, datetime
 from decimal import Decimal
 
@@ -156,6 +157,7 @@ def test_direct_conversion_equals_that_of_the_same_messages_as_json(name):
     }[name]
     columns = propose_columns(message)
     (direct,) = parse_bodies(pa.array(bodies), columns, message=message)
-    (by_json,) = parse_bodies(pa.array(sample_documents(pa.array(bodies), message)), columns)
+    with_nan = [replace(column, allows_nan=True) for column in columns]
+    (by_json,) = parse_bodies(pa.array(sample_documents(pa.array(bodies), message)), with_nan)
     assert repr(pa.table(direct.columns).to_pylist()) == repr(pa.table(by_json.columns).to_pylist())
     assert (pa.table(direct.columns).schema, direct.errors) == (pa.table(by_json.columns).schema, by_json.errors)
