@@ -25,7 +25,7 @@ RESULTS = {
     "../examples/telemetry/README": "oven-3 ",
     "getting-started": "one compass\n",
     "guides/accounts": "600 duplicates skipped, 100 of 100 balances right\n",
-    "guides/table": "web 67.00\n",
+    "guides/table": "cellar 12.0\n",
     "store/migration": "received one boat hook\n",
     "store/mqtt": "cool down\n",
 }
