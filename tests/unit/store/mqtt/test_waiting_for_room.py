@@ -6,7 +6,7 @@ import pytest
 
 from forebay.store.mqtt.connections import connection
 from forebay.store.mqtt.wire.fields import string
-from forebay.store.mqtt.wire.packets import DISCONNECT, PINGREQ, PINGRESP, PUBACK, PUBREC
+from forebay.store.mqtt.wire.packets import DISCONNECT, PINGREQ, PINGRESP, PUBACK, PUBLISH, PUBREC
 from forebay.store.queueing.publishing.topology import Binding
 from support.store.mqtt_limits import ShopUser, bind_small_queue
 from unit.store.mqtt.peers import FIRST, QOS_1, QOS_2, TOPIC, connect, subscriber
@@ -111,11 +111,21 @@ async def test_device_that_is_no_longer_read_outlasts_its_keep_alive(core):
     await core.until(lambda: not core.mqtt.read_ahead)
 
 
+async def test_waiting_devices_share_one_limit_for_reading_ahead(core):
+    core.hub.memory.shares = replace(core.broker.shares, deliveries=500_000)
+    for name, is_read in ("first", True), ("second", False):
+        device = await connect(core, name)
+        send_all(device, LARGE)
+        await attempts(core, 22)
+        assert device.transport.reading == is_read
+
+
 async def test_device_that_leaves_while_it_waits_is_not_acknowledged_and_nothing_overtakes(core):
     device = await connect(core, will=b"offline")
     send_all(device, [b"1"])
     await attempts(core)
     send_all(device, [b"2"], topic=string("other"), first=2)
+    device.send(PUBLISH, string("other") + b"with QoS 0")
     device.send(DISCONNECT)
     device.transport.close()
     await (await connect(core, "neighbor")).publish(QOS_1, b"bystander", "other")
