@@ -107,7 +107,9 @@ def test_uptime_and_dates_of_any_age_are_times():
 
 
 def test_nan_and_infinity_are_misfits_unless_the_column_allows_them():
-    [(*values, error)] = parse("a DOUBLE, b ARRAY<FLOAT>, c DOUBLE ALLOW NAN", b'{"a": nan, "b": [1, inf], "c": -inf}')
+    [(*values, error)] = parse(
+        "a DOUBLE, b ARRAY<FLOAT>, c DOUBLE ALLOW NAN", b'{"a": nan, "b": [1, inf], "c": -Infinity}'
+    )
     assert values == [None, [1.0, None], -math.inf]
     assert error.count("add ALLOW NAN") == 2
 

@@ -2,7 +2,6 @@
 
 import gzip
 import json
-import math
 from datetime import UTC, date, datetime
 from decimal import Decimal
 from zoneinfo import ZoneInfo
@@ -50,7 +49,6 @@ def parse(schema, bodies, zone=UTC):
         ("INT", "1.20e2", 120),
         ("TINYINT", "-128", -128),
         ("DOUBLE", '"21.5"', 21.5),
-        ("DOUBLE ALLOW NAN", "-Infinity", -math.inf),
         ("BOOLEAN", '"True"', True),
         ("STRING", '""', ""),
         ("STRING", "1.10", "1.10"),
