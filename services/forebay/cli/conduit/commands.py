@@ -262,7 +262,10 @@ def pub(
     if durable and unreliable:
         raise InputError("--durable needs acknowledgements", "Omit --unreliable.")
     reliable = True if durable else False if unreliable else None
-    options = PublishOptions(uri, reliable, conduit, congestion, deadline, switching, history, durable, wait)
+    reads_stdin = Path("-") in (file or [])
+    options = PublishOptions(
+        uri, reliable, conduit, congestion, deadline, switching, history, durable, wait, reads_stdin
+    )
     source = options.source(samples or [], file or [], lines=lines, keep_blank=keep_blank_lines)
     _check_device(device, join, key)
     _warn_without_join(device, join, key)

@@ -154,7 +154,7 @@ def _report_if_alone(node: Node) -> None:
 
 async def publish_embedded(
     options: PublishOptions,
-    source: AsyncIterator[bytes],
+    source: AsyncIterator[list[bytes]],
     settings: ConduitNodeSettings,
     output: Output,
 ) -> None:
@@ -174,8 +174,10 @@ async def publish_embedded(
                 history=options.history,
             )
             await _wait_for_subscriber(node, publisher, options)
-            async for sample in source:
-                counts.add(await _write_sample(publisher, sample))
+            async with counts.showing_progress(options):
+                async for samples in source:
+                    for sample in samples:
+                        counts.add(await _write_sample(publisher, sample))
             await counts.confirm(node.drained())
     counts.add_totals(publisher.unmatched, publisher.lost_samples, durable=options.durable)
     counts.show(output)

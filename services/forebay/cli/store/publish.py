@@ -89,15 +89,6 @@ def _header(text: str) -> tuple[str, str]:
     return name, value
 
 
-async def read_bodies(
-    bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY, *, keep_blank: bool = False
-) -> AsyncIterator[bytes]:
-    """Yield each message body to publish: first the literal `bodies`, then one per file or per line of a file."""
-    async for batch in read_batches(bodies, paths, lines, remedy, keep_blank=keep_blank):
-        for body in batch:
-            yield body
-
-
 async def read_batches(
     bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY, *, keep_blank: bool = False
 ) -> AsyncIterator[list[bytes]]:

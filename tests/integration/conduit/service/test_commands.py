@@ -15,11 +15,12 @@ from forebay.cli.conduit.subscribe import subscribe_by_service, subscribe_durabl
 from forebay.cli.conduit.views import run_query, show_declarations
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
+from forebay.client.conduitservice import Publisher
 from forebay.console.kinds import conduit as console
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.protocols.conduit.unmatched import UNREAD
-from integration.conduit.service.waiting import numbered, wait_for_declaration, wait_for_recovery
+from integration.conduit.service.waiting import collect, numbered, wait_for_declaration, wait_for_recovery
 from support.common.commands import run_command
 from support.common.direct import insecure_channel
 from support.common.eventually import eventually
@@ -79,7 +80,7 @@ async def test_durable_pub_fails_if_the_subscription_is_deleted_meanwhile(archiv
 
     async def source():
         await client.delete_subscription("archive")
-        yield b"1"
+        yield [b"1"]
 
     with pytest.raises(IncompleteError, match="1 sample was not stored"):
         await publish_by_service(replace(PUB, durable=True), source(), node.address, None, Output.JSON)
@@ -161,6 +162,17 @@ async def test_pub_counts_an_oversized_sample_and_continues(make_node, capsys):
     with pytest.raises(IncompleteError, match="1 sample was not accepted"):
         await publish_by_service(PUB, source, node.address, None, Output.JSON)
     assert '"accepted": 1,' in capsys.readouterr().out
+
+
+async def test_pub_sends_lines_in_batches_and_in_order(press, attach, tmp_path, monkeypatch):
+    subscription = await (await attach(press)).subscribe("/a")
+    lines = [b"%d" % number for number in range(2500)]
+    (tmp_path / "lines").write_bytes(b"\n".join(lines))
+    sizes, publish = [], Publisher.publish
+    monkeypatch.setattr(Publisher, "publish", lambda self, batch: sizes.append(len(batch)) or publish(self, batch))
+    await publish_by_service(PUB, PUB.source([], [tmp_path / "lines"], lines=True), press.address, None, Output.JSON)
+    assert await collect(subscription, len(lines)) == lines
+    assert len(sizes) < 10
 
 
 async def test_result_that_is_empty_for_lack_of_a_peer_says_so(press, capsys):

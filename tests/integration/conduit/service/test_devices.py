@@ -136,7 +136,7 @@ async def test_command_and_console_show_the_device_of_each_session(plant, join, 
 @pytest.mark.parametrize("command", ["pub", "sub"])
 async def test_command_of_a_device_fails_on_a_forbidden_uri(plant, tmp_path, command):
     async def samples():
-        yield b"900"
+        yield [b"900"]
 
     (tmp_path / "key").write_text(f"{key_of('oven')}\n")
     settings = replace(edge_settings("127.0.0.1:0", [plant.locator], [f"1={tmp_path}/key"], "oven"), scout_interval=0.1)

@@ -3,12 +3,12 @@ from pathlib import Path
 import pytest
 
 from forebay.cli.errors import CliError, InputError
-from forebay.cli.store.publish import MessageTemplate, outcome_counts, parse_headers, read_batches, read_bodies
+from forebay.cli.store.publish import MessageTemplate, outcome_counts, parse_headers, read_batches
 from forebay.client import PublishCounts
 
 
 async def bodies(*given, paths=(), lines=False, keep_blank=False):
-    return [body async for body in read_bodies(given, paths, lines, keep_blank=keep_blank)]
+    return [body async for batch in read_batches(given, paths, lines, keep_blank=keep_blank) for body in batch]
 
 
 async def test_bodies_of_the_command_line_come_before_those_of_files(tmp_path):
@@ -40,7 +40,7 @@ async def test_missing_body_file_is_an_error(tmp_path):
 @pytest.mark.parametrize(("name", "error"), [("gone", CliError), (".", OSError)])
 async def test_a_wrong_path_is_found_before_anything_is_published(tmp_path, name, error):
     with pytest.raises(error, match=tmp_path.name):
-        await anext(read_bodies(["first"], [tmp_path / name], lines=False))
+        await anext(read_batches(["first"], [tmp_path / name], lines=False))
 
 
 async def test_a_body_that_is_not_utf8_keeps_its_bytes():
@@ -85,5 +85,5 @@ async def test_an_endless_line_is_refused_at_the_size_limit():
 
 async def test_missing_file_has_the_remedy_of_the_calling_command(tmp_path):
     with pytest.raises(CliError) as caught:
-        await anext(read_bodies([], [tmp_path / "21.5"], False, "Omit --file."))
+        await anext(read_batches([], [tmp_path / "21.5"], False, "Omit --file."))
     assert caught.value.remedy == "Omit --file."
