@@ -20,7 +20,7 @@ list() {
 measure_published() {
   measure store --seconds 2 --classic --rows tasks lone 100kb publishers-50 priorities queues-100 fanout-10 reconnect \
     transient rpc-1 rpc-20 prefetch-1 drain celery rate rate-100 mirrored-lone mirrored-publishers-50 \
-    grpc-worker grpc-threads-16 grpc-lone grpc-calls grpc-rate-100
+    grpc-worker grpc-threads-16 grpc-lone grpc-calls grpc-shared-50 grpc-shared-500 grpc-rate-100
   measure store --seconds 2 --rows store-rabbitmq4 store-jetstream
   measure grpc --rows jetstream-1 jetstream-50
   measure store --seconds 2 --rows mqtt-1 mqtt-subscriber mqtt-memory connections

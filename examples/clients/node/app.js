@@ -14,7 +14,6 @@ function fail(problem) {
 
 export class App {
   id = randomUUID();
-  #open;
   #sent = 0;
   #stopping = false;
 
@@ -22,7 +21,7 @@ export class App {
   constructor(name, service) {
     const { values, positionals } = parseArgs({ options: { loop: { type: "boolean" } }, allowPositionals: true });
     this.loop = values.loop;
-    this.#open = () => connect(name, service, ...positionals);
+    this.open = () => connect(name, service, ...positionals);
     for (const signal of ["SIGTERM", "SIGINT"]) {
       process.once(signal, () => {
         this.#stopping = true;
@@ -31,12 +30,17 @@ export class App {
     }
   }
 
-  #continues = () => this.loop && !this.#stopping;
+  continues = () => this.loop && !this.#stopping;
 
-  // Exits if the session fails for good. An outage during a stop is only logged, so that the others can finish.
-  async run(name, session) {
+  // Runs a session, with retries for as long as the program continues.
+  run(name, session) {
+    return this.finish(name, retry(this.open, name, session, this.continues));
+  }
+
+  // Exits if the work fails. An outage during a stop is only logged, so that the other sessions can finish.
+  async finish(name, work) {
     try {
-      await retry(this.#open, name, session, this.#continues);
+      await work;
     } catch (error) {
       if (this.#stopping && isTemporary(error)) console.error(`${name} stopped after a failure: ${error.message}`);
       else fail(`${name} failed: ${error.message}`);
@@ -71,7 +75,7 @@ export class App {
       const text = this.loop ? `hello from Node ${number}` : "hello from Node";
       await send({ number, body: Buffer.from(text) });
       this.#sent = number;
-      if (this.#continues()) await sleep(1000);
-    } while (this.#continues());
+      if (this.continues()) await sleep(1000);
+    } while (this.continues());
   }
 }

@@ -16,6 +16,13 @@ export function isTemporary(error) {
   return error instanceof TemporaryError || TEMPORARY_CODES.includes(error.code);
 }
 
+// Decides whether an error is followed by another attempt, and logs it if so.
+export function willRetry(name, error, keepTrying) {
+  if (!isTemporary(error) || !keepTrying()) return false;
+  console.error(`${name} failed, and will try again: ${error.message}`);
+  return true;
+}
+
 // Each attempt has a new client, because an open one keeps its old certificate and CAs.
 export async function retry(open, name, session, keepTrying) {
   for (;;) {
@@ -24,8 +31,7 @@ export async function retry(open, name, session, keepTrying) {
       client = open();
       return await session(client);
     } catch (error) {
-      if (!isTemporary(error) || !keepTrying()) throw error;
-      console.error(`${name} failed, and will try again: ${error.message}`);
+      if (!willRetry(name, error, keepTrying)) throw error;
     } finally {
       client?.close();
     }

@@ -1,19 +1,30 @@
 // Publishes a message to a Store, and consumes and acknowledges it: node store.js 127.0.0.1:7672
+import { setTimeout as sleep } from "node:timers/promises";
 import { App } from "./app.js";
-import { call } from "./connect.js";
-import { TemporaryError } from "./retry.js";
+import { Publisher } from "./publisher.js";
+import { TemporaryError, willRetry } from "./retry.js";
 
 const app = new App("store", "StoreService");
+const retry = (error) => willRetry("sender", error, app.continues);
 
-async function send(store, { number, body }) {
-  // With a name and a number, the call is safe to repeat.
-  const request = { publisher: app.id, first: number, messages: [{ address: "orders.eu.new", body }] };
-  const { results } = await call(store, "Send", request);
-  const [{ outcome, reason, code, tooLarge }] = results;
-  if (outcome === "OUTCOME_CONFIRMED" || outcome === "OUTCOME_DUPLICATE") return;
-  // For example, the queue is full.
-  if (outcome === "OUTCOME_REFUSED" && code === 0 && !tooLarge) throw new TemporaryError(reason);
-  throw new Error(`not stored: ${outcome} ${reason}`);
+async function produce() {
+  const orders = new Publisher(app.open, retry); // All parts of a program should share one.
+  try {
+    await app.produce(({ body }) => send(orders, { message: { address: "orders.eu.new", body } }));
+  } finally {
+    orders.close();
+  }
+}
+
+async function send(publisher, item) {
+  for (;;) {
+    const { outcome, reason, code, tooLarge } = await publisher.publish(item);
+    if (outcome === "OUTCOME_CONFIRMED" || outcome === "OUTCOME_DUPLICATE") return;
+    const isTemporary = outcome === "OUTCOME_REFUSED" && code === 0 && !tooLarge; // For example, the queue is full.
+    const error = isTemporary ? new TemporaryError(reason) : new Error(`not stored: ${outcome} ${reason}`);
+    if (!retry(error)) throw error;
+    await sleep(1000);
+  }
 }
 
 // A message is delivered again if the stream breaks before its acknowledgement is durable.
@@ -35,12 +46,11 @@ async function consume(store, ready) {
   }
 }
 
-const sender = (store) => app.produce((message) => send(store, message));
 if (app.loop) {
   const finish = await app.receive(consume);
-  await app.run("sender", sender);
+  await app.finish("sender", produce());
   await finish();
 } else {
-  await app.run("sender", sender);
+  await app.finish("sender", produce());
   await app.run("receiver", (store) => consume(store, () => {}));
 }

@@ -33,9 +33,10 @@ class Workload:
     transient: bool = False
 
     publishers: int = 1
-    pattern: Literal["confirm", "unconfirmed", "reconnect", "call", "rpc"] = "confirm"
+    pattern: Literal["confirm", "unconfirmed", "reconnect", "call", "shared", "rpc"] = "confirm"
     """With `reconnect`, each message has a new connection, and with `call` a gRPC call of its own.
 
+    With `shared`, each message of the window has a caller of its own, which uses the publisher of the Go example.
     With `rpc`, a publisher waits for a worker's reply.
     """
     window: int = 1
@@ -70,6 +71,8 @@ GRPC_WORKLOADS = {
     "grpc-queues-100": replace(MANY_QUEUES, protocol="grpc"),
     "grpc-rate-100": replace(FIXED_RATE, protocol="grpc", queues=100, properties="id", target=0.7),
     "grpc-calls": Workload(protocol="grpc", pattern="call", publishers=50, workers=10, target=0.4),
+    "grpc-shared-50": Workload(protocol="grpc", pattern="shared", window=50, workers=10, target=1.2),
+    "grpc-shared-500": Workload(protocol="grpc", pattern="shared", window=500, workers=0, target=2),
 }
 WORKLOADS = {
     "same": replace(PIPELINED, properties="same", target=2),

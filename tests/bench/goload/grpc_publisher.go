@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	pb "goload/gen/forebay/store/v1"
+	sharing "goload/gen/sharing"
 )
 
 // connectGrpc opens a connection with fixed windows. Otherwise gRPC answers most responses with a ping.
@@ -53,6 +54,26 @@ func newGrpcPublisher(s *settings, m *meter) *publisher {
 	return p.publisher
 }
 
+// newSharingCallers returns a caller for each message of the window. They share one connection and its requests.
+func newSharingCallers(s *settings, m *meter) (callers []*publisher) {
+	dial := func() (*grpc.ClientConn, error) {
+		connection, _ := connectGrpc(s)
+		return connection, nil
+	}
+	shared := sharing.New(dial, func(error) bool { return false })
+	for range s.Window {
+		p := &grpcPublisher{publisher: &publisher{settings: s, meter: m}}
+		p.publishOne = func() {
+			published := now()
+			result, err := shared.Publish(context.Background(), &sharing.Item{Message: p.nextMessage()[0]})
+			exitOn(err)
+			p.record(result, published)
+		}
+		callers = append(callers, p.publisher)
+	}
+	return callers
+}
+
 func (p *grpcPublisher) openStream() {
 	var err error
 	p.stream, err = p.store.Publish(context.Background())
@@ -82,7 +103,11 @@ func (p *grpcPublisher) sendInCall() {
 	published := now()
 	response, err := p.store.Send(context.Background(), &pb.SendRequest{Messages: p.nextMessage()})
 	exitOn(err)
-	if result := response.Results[0]; result.Outcome != pb.Outcome_OUTCOME_CONFIRMED {
+	p.record(response.Results[0], published)
+}
+
+func (p *grpcPublisher) record(result *pb.SendResult, published time.Duration) {
+	if result.Outcome != pb.Outcome_OUTCOME_CONFIRMED {
 		log.Fatal("the Store refused a message: ", result)
 	}
 	p.meter.confirms.record(published)

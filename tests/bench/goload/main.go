@@ -63,7 +63,11 @@ func main() {
 	}
 	var publishers []*publisher
 	for range s.Publishers {
-		publishers = append(publishers, openPublisher(&s, m))
+		if s.Protocol == "grpc" && s.Pattern == "shared" {
+			publishers = append(publishers, newSharingCallers(&s, m)...)
+		} else {
+			publishers = append(publishers, openPublisher(&s, m))
+		}
 	}
 	var subscribing, publishing sync.WaitGroup
 	for _, each := range workers {

@@ -2,7 +2,8 @@
 
 import asyncio
 import subprocess
-from contextlib import AsyncExitStack, contextmanager
+from asyncio.subprocess import PIPE
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
 from ipaddress import ip_address
 
 import grpc
@@ -193,6 +194,83 @@ async def test_go_job_runs_once_although_its_acknowledgement_is_cut_off(examples
             assert await asyncio.to_thread(running.wait, 120) == 0, running.tail()
     assert running.log.read_text().count("hello from Go") == 1
     await assert_queue_is_empty(server)
+
+
+@asynccontextmanager
+async def running_callers(examples, language, address):
+    """Yield functions that start concurrent calls of the example's publisher, and that wait for their outcomes."""
+    command = await asyncio.to_thread(examples.command, language, "callers")
+    process = await asyncio.create_subprocess_exec(*command, address, env=ENVIRONMENT, stdin=PIPE, stdout=PIPE)
+
+    def start(*lines):
+        process.stdin.write("".join(f"{line}\n" for line in lines).encode())
+
+    async def outcomes(count):
+        return dict([(await process.stdout.readline()).decode().split() for _ in range(count)])
+
+    try:
+        yield start, outcomes
+    finally:
+        process.kill()
+        await process.wait()
+
+
+async def bodies_in(server, queue):
+    async with server.client() as client:
+        return sorted([each.message.body.decode() async for each in client.browse(queue)])
+
+
+@pytest.mark.parametrize("program", ["store"])
+@each_language
+async def test_concurrent_callers_get_their_own_outcomes_through_a_killed_store(examples, language, server):
+    await server.start()
+    forward, backward = duplex()
+    orders = [f"order-{number}" for number in range(100)]
+
+    async def is_stored():
+        return "unanswered" in await bodies_in(server, "orders")
+
+    async with (
+        TcpProxy(("127.0.0.1", server.grpc_port), forward=forward, backward=backward) as proxy,
+        running_callers(examples, language, proxy.address) as (start, outcomes),
+    ):
+        start("publish first orders.new")
+        assert await outcomes(1) == {"first": "OUTCOME_CONFIRMED"}
+
+        backward.delay = 3600
+        start("publish unanswered orders.new")
+        await eventually(is_stored)
+        start("publish cancelled orders.new", "publish stray nowhere", "publish invalid orders.new")
+        start(*(f"publish {order} orders.new" for order in orders), "cancel cancelled")
+        assert await outcomes(2) == {"cancelled": "error", "invalid": "error"}
+        async with server.client() as client:
+            await client.publish("orders.new", b"later")  # Its confirm shows that the earlier message is on disk.
+
+        await server.kill()
+        backward.delay = 0
+        proxy.cut()
+        await server.start()
+        expected = dict.fromkeys(orders, "OUTCOME_CONFIRMED")
+        assert await outcomes(102) == expected | {"unanswered": "OUTCOME_DUPLICATE", "stray": "OUTCOME_UNROUTED"}
+    assert await bodies_in(server, "orders") == sorted(["first", "unanswered", "later", *orders])
+    # The waiting callers needed one request, after the one that was repeated.
+    assert (await server.metrics())["forebay_grpc_calls_total", "OK", "forebay.store.v1.StoreService/Send"] == 2
+
+
+@pytest.mark.parametrize("program", ["store"])
+@each_language
+async def test_repeated_item_reaches_only_the_queue_that_refused_it(examples, language, server):
+    server.queue("small", bindings=["orders.#"], maxLength=1)
+    await server.start()
+    async with running_callers(examples, language, server.address) as (start, outcomes), server.client() as client:
+        for name, outcome in {"a": "OUTCOME_CONFIRMED", "b": "OUTCOME_REFUSED", "c": "OUTCOME_REFUSED"}.items():
+            start(f"publish {name} orders.new")
+            assert await outcomes(1) == {name: outcome}
+        await client.purge("small")
+        start("publish b orders.new", "publish stray nowhere")
+        assert await outcomes(2) == {"b": "OUTCOME_CONFIRMED", "stray": "OUTCOME_UNROUTED"}
+    assert await bodies_in(server, "orders") == ["a", "b", "c"]
+    assert await bodies_in(server, "small") == ["b"]
 
 
 class FakeStoppingNode(conduit_pb2_grpc.ConduitServiceServicer):

@@ -28,11 +28,15 @@ ENVIRONMENT = os.environ | {
 
 
 def build_examples(language: str, scratch: Path) -> Path:
-    """Return the directory of a language's programs. Go's executables are in its `bin`."""
+    """Return the directory of a language's programs. Go's executables are in its `bin`.
+
+    Among them is `callers`, which lets a test drive the Store's publisher.
+    """
     if not (CACHE / "clients").exists():
         missing("run tests/support/peers/scripts/install-clients.sh")
     shutil.copytree(CHECKOUT / "protos", scratch / "protos")
     directory = shutil.copytree(CHECKOUT / "examples/clients", scratch / "examples/clients") / language.lower()
+    shutil.copytree(Path(__file__).with_name("callers") / language.lower(), directory, dirs_exist_ok=True)
     for command in BUILD_COMMANDS[language]:
         result = subprocess.run(
             command.split(), cwd=directory, env=ENVIRONMENT, capture_output=True, text=True, check=False

@@ -61,9 +61,13 @@ func (a *App) Run(name string, session connect.Session) {
 	a.RunWhile(name, session, a.Continues)
 }
 
-// RunWhile exits if the session fails for good. An outage during a stop is only logged, so that the others can finish.
+// RunWhile runs a session, with retries for as long as keepTrying returns true.
 func (a *App) RunWhile(name string, session connect.Session, keepTrying func() bool) {
-	err := connect.Retry(flag.Args(), name, session, keepTrying)
+	a.Finish(name, connect.Retry(flag.Args(), name, session, keepTrying))
+}
+
+// Finish exits after an error. An outage during a stop is only logged, so that the other sessions can finish.
+func (a *App) Finish(name string, err error) {
 	if a.Stop.Err() != nil && connect.IsTemporary(err) {
 		log.Printf("%s stopped after a failure: %v", name, err)
 	} else if err != nil {

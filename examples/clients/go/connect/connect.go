@@ -60,6 +60,9 @@ func newClient(address string, security credentials.TransportCredentials) (*grpc
 		grpc.WithConnectParams(retries),
 		// A receiver sends nothing by itself, so only a ping shows that its connection is gone.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 20 * time.Second, Timeout: 10 * time.Second}),
+		// Otherwise gRPC answers most responses with a ping, to measure the connection.
+		grpc.WithStaticStreamWindowSize(4 << 20),
+		grpc.WithStaticConnWindowSize(16 << 20),
 		// Saves a DNS query for each connection.
 		grpc.WithDisableServiceConfig(),
 	}

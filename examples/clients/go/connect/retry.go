@@ -27,12 +27,20 @@ func Temporary(cause any) error {
 func Retry(args []string, name string, session Session, keepTrying func() bool) error {
 	for {
 		err := attempt(args, session)
-		if !IsTemporary(err) || !keepTrying() {
+		if !WillRetry(name, err, keepTrying) {
 			return err
 		}
-		log.Printf("%s failed, and will try again: %v", name, err)
 		time.Sleep(500*time.Millisecond + rand.N(time.Second))
 	}
+}
+
+// WillRetry decides whether an error is followed by another attempt, and logs it if so.
+func WillRetry(name string, err error, keepTrying func() bool) bool {
+	if !IsTemporary(err) || !keepTrying() {
+		return false
+	}
+	log.Printf("%s failed, and will try again: %v", name, err)
+	return true
 }
 
 func attempt(args []string, session Session) error {

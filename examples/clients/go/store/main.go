@@ -3,14 +3,17 @@ package main
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"sync"
+	"time"
 
 	"google.golang.org/grpc"
 
 	"example/app"
 	"example/connect"
 	pb "example/gen/forebay/store/v1"
+	"example/publisher"
 )
 
 func main() {
@@ -20,24 +23,32 @@ func main() {
 	if program.Continues() {
 		startWorker()
 	}
-	program.Run("sender", func(conn *grpc.ClientConn) error {
-		store := pb.NewStoreServiceClient(conn)
-		return program.Produce(func(ctx context.Context, message app.Message) error { return send(ctx, store, message) })
-	})
+	program.Finish("sender", produce(program))
 	startWorker() // Without --loop, the job follows the message.
 	working.Wait()
 }
 
-func send(ctx context.Context, store pb.StoreServiceClient, message app.Message) error {
-	response, err := store.Send(ctx, &pb.SendRequest{
-		Publisher: message.AppID, // With a name and a number, the call is safe to repeat.
-		First:     message.Number,
-		Messages:  []*pb.Message{{Address: "orders.eu.new", Body: message.Body}},
+func produce(program *app.App) error {
+	dial := func() (*grpc.ClientConn, error) { return connect.Open(flag.Args()) }
+	retry := func(err error) bool { return connect.WillRetry("sender", err, program.Continues) }
+	orders := publisher.New(dial, retry) // All goroutines of a program should share one.
+	defer orders.Close()
+	return program.Produce(func(_ context.Context, message app.Message) error {
+		item := &publisher.Item{Message: &pb.Message{Address: "orders.eu.new", Body: message.Body}}
+		for {
+			result, err := orders.Publish(context.Background(), item) // Without a deadline, it outlasts an outage.
+			if err != nil {
+				return err
+			}
+			if err := errorOf(result); !retry(err) {
+				return err
+			}
+			time.Sleep(time.Second)
+		}
 	})
-	if err != nil {
-		return err
-	}
-	result := response.Results[0]
+}
+
+func errorOf(result *pb.SendResult) error {
 	switch {
 	case result.Outcome == pb.Outcome_OUTCOME_CONFIRMED, result.Outcome == pb.Outcome_OUTCOME_DUPLICATE:
 		return nil
