@@ -28,7 +28,9 @@ class TlsSettings:
 
 def ssl_context(settings: TlsSettings) -> ssl.SSLContext:
     """Return a cached SSL context. Raises `ValueError` if the CA bundle is invalid, and `OSError`."""
-    return _context(replace(settings, ca_bundle=settings.ca_file.read_text()) if settings.ca_file else settings)
+    if settings.ca_file:
+        settings = replace(settings, ca_bundle=settings.ca_file.read_text("ascii", "ignore"))
+    return _context(settings)
 
 
 @lru_cache(64)

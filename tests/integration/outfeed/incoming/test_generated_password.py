@@ -1,5 +1,6 @@
 """Two Outfeeds of one cluster encrypt the link for their generated password, and still work with an older one."""
 
+from codecs import BOM_UTF8
 from contextlib import asynccontextmanager
 from ipaddress import ip_address
 
@@ -29,7 +30,7 @@ def issue(directory, authority):
     return authority.write(directory, "outfeed", x509.IPAddress(ip_address("127.0.0.1")))
 
 
-def select(name, tls):
+def select(name, tls, /, **target_spec):
     """Return the settings of the Outfeed `main` or `edge`, whose pod has the certificates in `tls`."""
     feed = {
         "apiVersion": "forebay.dev/v1alpha1",
@@ -37,7 +38,7 @@ def select(name, tls):
         "metadata": {"name": "edge", "namespace": NAMESPACE, "uid": "1"},
         "spec": {"outfeedRef": {"name": "main"}, "target": {"name": "edge"}},
     }
-    edge = outfeed(listeners={"nntp": {"users": [FEEDER_ACCOUNT]}})
+    edge = outfeed(listeners={"nntp": {"users": [FEEDER_ACCOUNT]}}, **target_spec)
     edge["metadata"] = {**edge["metadata"], "name": "edge"}
     document = ConfigDocument(
         1, (spill(), outfeed(), edge, feed), {f"{NAMESPACE}/{FEEDER_SECRET}": {FEEDER_KEY: PASSWORD}}
@@ -56,14 +57,14 @@ async def listening(tls):
         await listener.drain("end of test")
 
 
-def connect(feed, port, tls):
-    (options,) = select("main", tls).peers
+def connect(feed, port, tls, /, **target_spec):
+    (options,) = select("main", tls, **target_spec).peers
     return polled_connection(feed, port, tls=options.pool.connection.tls, login=Login("forebay", PASSWORD))
 
 
-async def is_secured(port, tls):
+async def is_secured(port, tls, /, **target_spec):
     feed = RecordingFeed(tokens(1))
-    async with connect(feed, port, tls) as connection:
+    async with connect(feed, port, tls, **target_spec) as connection:
         assert await wait_settled(feed, 1)
         return connection.is_secured
 
@@ -85,3 +86,17 @@ async def test_target_of_another_ca_gets_no_password_until_the_rotation_has_reac
             assert "TLS handshake failed" in await wait_closed(feed)
         issue(target, new)
         assert await is_secured(port, sender)
+
+
+async def test_link_to_a_target_with_a_custom_certificate_is_encrypted(tmp_path):
+    sender = issue(tmp_path / "sender", CertificateAuthority("operator"))
+    async with listening(issue(tmp_path / "target", CertificateAuthority("company"))) as port:
+        assert await is_secured(port, sender, tls={"secretRef": {"name": "company"}})
+
+
+async def test_sender_accepts_a_ca_file_that_is_not_ascii(tmp_path):
+    tls = issue(tmp_path / "tls", CertificateAuthority())
+    authorities = tls / "ca.crt"
+    authorities.write_bytes(BOM_UTF8 + authorities.read_bytes())
+    async with listening(tls) as port:
+        assert await is_secured(port, tls)
