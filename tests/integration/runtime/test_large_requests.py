@@ -1,8 +1,10 @@
 """A server learns from the kernel how much its connections have received, and can end a call that is reading."""
 
 import asyncio
+import errno
 import socket
 import sys
+from unittest.mock import patch
 
 import grpc
 import pytest
@@ -57,4 +59,21 @@ async def test_paused_connection_keeps_its_call_and_its_request(host, client):
     watching = asyncio.create_task(host._monitor.watch_requests(0))
     assert await reading == b"later"
     assert not incoming.paused
+    watching.cancel()
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="the guard needs Linux")
+@pytest.mark.parametrize("failing", ["open_descriptors", "_duplicate"])
+async def test_pause_ends_although_no_descriptor_is_free_at_first(host, client, failing):
+    incoming, call = host._call_guard.incoming, client.chat("Chat")()
+    await call.write(b"hello")
+    assert await call.read() == b"hello"
+    (reader,) = await eventually(lambda: incoming.readers)
+    incoming.paused = {peer_address(reader.peer)}
+    pause_receiving(incoming.paused, is_paused=True)
+    with patch(f"{pause_receiving.__module__}.{failing}", side_effect=OSError(errno.EMFILE, "Too many open files")):
+        incoming.resume()
+    watching = asyncio.create_task(host._monitor.watch_requests(0))
+    await call.write(b"later")
+    assert await asyncio.wait_for(call.read(), 10) == b"later"
     watching.cancel()

@@ -45,6 +45,7 @@ class FakeProcess:
     def _pause(self, addresses, *, is_paused):
         ports = {int(address.rpartition(":")[2]) for address in addresses}
         self.paused = self.paused | ports if is_paused else self.paused - ports
+        return True
 
     def _measure(self):
         self.measurements += 1

@@ -1,5 +1,6 @@
 """Limits, measures and closes the TCP connections of a gRPC server. gRPC's Python API has no way to do either."""
 
+import errno
 import os
 import resource
 import socket
@@ -88,17 +89,18 @@ def received_bytes() -> dict[str, int]:
     return found
 
 
-def pause_receiving(addresses: Container[str], *, is_paused: bool) -> None:
+def pause_receiving(addresses: Container[str], *, is_paused: bool) -> bool:
     """Make the TCP connections from `addresses` stop waking gRPC for the data that arrives, or undo that.
 
-    A client then stops when it has used its HTTP/2 window, and the data waits in the kernel.
+    A client then stops when it has used its HTTP/2 window, and the data waits in the kernel. Returns False if the
+    process had no free descriptor, so that some connections may be unchanged.
     """
 
     def set_low_water_mark(connection: socket.socket) -> None:
         if (_address_of(connection) or "") in addresses:
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, PAUSED_LOW_WATER_BYTES if is_paused else 1)
 
-    _visit_sockets(set_low_water_mark)
+    return _visit_sockets(set_low_water_mark)
 
 
 def _address_of(connection: socket.socket) -> str | None:
@@ -122,17 +124,25 @@ def disconnect_sockets(is_wanted: Callable[[socket.socket], bool] = lambda _: Tr
     _visit_sockets(disconnect)
 
 
-def _visit_sockets(visit: Callable[[socket.socket], None]) -> None:
-    """Call `visit` with each open socket of this process, and ignore any `OSError` from it."""
-    descriptors: list[int] = []
-    with suppress(OSError):  # without a free descriptor; the next attempt may have one
+def _visit_sockets(visit: Callable[[socket.socket], None]) -> bool:
+    """Call `visit` with each open socket of this process, and ignore any `OSError` from it.
+
+    Returns False if sockets were left out for lack of a free descriptor. The next attempt may have one.
+    """
+    try:
         descriptors = open_descriptors()
+    except OSError:
+        return False
+    is_complete = True
     for descriptor in descriptors:
-        with suppress(OSError):
+        try:
             # Closing any descriptor of a file would release the process's locks on it, so only sockets are duplicated.
             if stat.S_ISSOCK(os.fstat(descriptor).st_mode):
                 with _duplicate(descriptor) as connection:
                     visit(connection)
+        except OSError as error:
+            is_complete &= error.errno != errno.EMFILE
+    return is_complete
 
 
 def _duplicate(descriptor: int) -> socket.socket:

@@ -65,7 +65,7 @@ class IncomingRequests:
         resident: Callable[[], int] = resident_bytes,
         received: Callable[[], dict[str, int]] = received_bytes,
         now: Callable[[], float] = monotonic,
-        pause: Callable[..., None] = pause_receiving,
+        pause: Callable[..., bool] = pause_receiving,
     ) -> None:
         self.limit = 0
         """The process's memory limit in bytes, or 0 for none."""
@@ -122,12 +122,12 @@ class IncomingRequests:
             self._taken.clear()
 
     def resume(self) -> None:
-        """Let the paused connections receive again."""
+        """Let the paused connections receive again. If that fails, they stay in `paused` for the next call."""
         if self.paused:
             release_free_memory()
             self._mark = 0.0
-            self._pause(self.paused, is_paused=False)
-            self.paused = set()
+            if self._pause(self.paused, is_paused=False):
+                self.paused = set()
 
     def _protect(self, free: float, min_total: float) -> None:
         """End calls if the backlogs have at least `min_total` bytes, and are about to take `free` more."""
