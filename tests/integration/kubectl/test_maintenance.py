@@ -1,5 +1,6 @@
 """The commands that edit resources, against a real API server and beside GitOps tools."""
 
+import asyncio
 import json
 import subprocess
 from functools import partial
@@ -195,3 +196,44 @@ async def test_stop_that_may_not_scale_does_not_pause_either(site, namespace, ap
 
     assert "statefulsets/scale" in printed
     assert not site.annotation("conduitnode/press", annotations.PAUSED)
+
+
+SHOVEL = {
+    "source": {"store": {"name": "main", "queue": "a"}},
+    "destination": {"store": {"name": "main", "address": "b"}},
+}
+PAUSABLE = {
+    "StoreQueue": ({"storeRef": {"name": "main"}}, {"conditions": [condition("Ready") | {"reason": "QueuePaused"}]}),
+    "Peerfeed": (
+        {"outfeedRef": {"name": "hub"}, "hosts": ["news.example"]},
+        {"conditions": [condition("Connected") | {"status": "False", "reason": "PeerPaused"}]},
+    ),
+    "Forwarder": ({"announcerRef": {"name": "hub"}, "url": "http://tracker.example/announce"}, {"state": "Paused"}),
+    "Shovel": (SHOVEL, {"state": "Paused"}),
+}
+
+
+async def add_pausable(site, namespace, kind):
+    manifest = resource(kind, "one", **PAUSABLE[kind][0])
+    site.manifests = [manifest | {"metadata": {"name": "one", "namespace": namespace.name}}]
+    await site.reconcile()
+    return f"{kind.lower()}/one"
+
+
+@pytest.mark.parametrize("kind", PAUSABLE)
+async def test_pause_stops_the_messages_and_reports_the_effect(site, namespace, kind):
+    async def report(generation, **status):
+        await eventually(lambda: site.get(target)["metadata"]["generation"] == generation)
+        await namespace.status(kind, "one", observedGeneration=generation, **status)
+
+    target = await add_pausable(site, namespace, kind)
+    printed, _ = await asyncio.gather(site.run("pause", target), report(2, **PAUSABLE[kind][1]))
+    await site.reconcile()
+    assert "It is paused" in printed
+    assert site.get(target)["spec"]["pause"] is True
+    assert not site.annotation(target, annotations.PAUSED)
+
+    running = {"conditions": [condition("Ready")]} | ({"state": None} if "state" in PAUSABLE[kind][1] else {})
+    printed, _ = await asyncio.gather(site.run("resume", target), report(3, **running))
+    assert "not paused any more" in printed
+    assert not site.get(target)["spec"].get("pause")

@@ -1,6 +1,7 @@
 """Pauses, stops and suspends resources, and asks the operator for backups and purges."""
 
 import time
+from collections.abc import Callable
 from datetime import UTC, datetime
 
 from forebay.api import annotations
@@ -16,6 +17,9 @@ from forebay.common.plurals import Count
 
 ANNOTATIONS = ("metadata", "annotations")
 PAUSE = Field((*ANNOTATIONS, annotations.PAUSED), "forebay-pause")
+PAUSE_MESSAGES = Field(("spec", "pause"), "forebay-pause-messages")
+PAUSABLE = ("StoreQueue", "Peerfeed", "Forwarder", "Shovel")
+"""The kinds that have `spec.pause`."""
 BACKUP_NOW = Field((*ANNOTATIONS, annotations.BACKUP_NOW), "forebay-backup-now")
 PURGE = Field((*ANNOTATIONS, annotations.PURGE), "forebay-purge")
 SUSPENSIONS = {
@@ -23,7 +27,7 @@ SUSPENSIONS = {
     for kind, name in (("Compaction", "suspend"), ("ScheduledBackup", "suspend"), ("RouterLink", "suspended"))
 }
 NOTICE_SECONDS = 30
-"""Seconds to wait for the operator to confirm that it has paused the reconciliation of a resource.
+"""Seconds to wait for the operator to confirm a pause, or its end.
 
 If the operator is down, the pause still takes effect: the operator sees it at its next start, before it changes
 anything.
@@ -33,19 +37,78 @@ POLL_SECONDS = 1.0
 
 
 def pause(kubectl: Kubectl, target: str) -> None:
-    """Make the operator stop reconciling the resource `target`. Raises `CliError` on failure."""
+    """Stop the messages of `target` if it has `spec.pause`, and otherwise its reconciliation."""
     resource = _find(kubectl, target)
-    set_field(kubectl, resource, PAUSE, "true")
-    echo(f"Paused {resource.title}.")
+    if resource.kind not in PAUSABLE:
+        set_field(kubectl, resource, PAUSE, "true")
+        echo(f"Paused the reconciliation of {resource.title}. This stops neither its pods nor its messages.")
+        return
+    set_field(kubectl, resource, PAUSE_MESSAGES, True)
+    echo(f"Set spec.pause of {resource.title}.")
+    if _is_stopped(kubectl, resource):
+        echo("It is stopped, and stays paused when `resume` starts it.")
+    elif PAUSE.value_in(resource) == "true":
+        raise CliError(
+            f"the annotation {annotations.PAUSED} keeps the operator from applying it",
+            f"Run `kubectl annotate {resource.title.lower()} {annotations.PAUSED}- -n {resource.namespace}`.",
+        )
+    elif _wait_for(kubectl, target, lambda found: _is_observed(found) and _reports_pause(found)):
+        echo("It is paused: its messages wait until `resume`.")
+    else:
+        _warn_unconfirmed(resource, "messages may still be delivered")
 
 
 def resume(kubectl: Kubectl, target: str) -> None:
-    """Undo `pause` or `stop` for a resource. The operator then starts a stopped service again."""
+    """Undo `pause` or `stop` for a resource. A stopped service is only started, and keeps its `spec.pause`."""
     resource = _find(kubectl, target)
+    is_paused = resource.kind in PAUSABLE and PAUSE_MESSAGES.value_in(resource)
+    stays_paused = is_paused and _is_stopped(kubectl, resource)
     clear_field(kubectl, resource, PAUSE)
-    echo(f"Resumed {resource.title}." if PAUSE.value_in(resource) else f"{resource.title} is not paused.")
+    if PAUSE.value_in(resource):
+        echo(f"Resumed the reconciliation of {resource.title}.")
+    if stays_paused:
+        echo("It starts, but spec.pause still stops its messages. To end that too, run this command again.")
+    elif is_paused:
+        clear_field(kubectl, resource, PAUSE_MESSAGES)
+        echo(f"Removed spec.pause from {resource.title}.")
+        if _wait_for(kubectl, target, lambda found: _is_observed(found) and not _reports_pause(found)):
+            echo("It is not paused any more.")
+        else:
+            _warn_unconfirmed(resource, "it may still be paused, for example by a policy")
+    elif _reports_pause(resource):
+        echo(f"{resource.title} is paused, but not by spec.pause. {_status_hint(resource)}", err=True)
+    elif not PAUSE.value_in(resource):
+        echo(f"{resource.title} is not paused.")
     if resource.kind in SUSPENSIONS and SUSPENSIONS[resource.kind].value_in(resource):
         echo(f"It is suspended. To end that, run `kubectl forebay unsuspend {target}`.", err=True)
+
+
+def _is_stopped(kubectl: Kubectl, resource: Resource) -> bool:
+    if resource.kind not in SERVICES or PAUSE.value_in(resource) != "true":
+        return False
+    return not any(found["spec"]["replicas"] for found in kubectl.items("statefulsets.apps", _selector(resource)))
+
+
+def _is_observed(resource: Resource) -> bool:
+    return bool(resource.status.get("observedGeneration") == resource.metadata["generation"])
+
+
+def _reports_pause(resource: Resource) -> bool:
+    """Return whether a resource's status says that its service holds back its messages."""
+    reasons = {condition.reason for condition in resource.conditions.values()}
+    return resource.status.get("state") == "Paused" or bool(reasons & {"QueuePaused", "PeerPaused"})
+
+
+def _warn_unconfirmed(resource: Resource, risk: str) -> None:
+    echo(f"The change is not confirmed after {NOTICE_SECONDS} s, so {risk}. {_status_hint(resource)}", err=True)
+
+
+def _status_hint(resource: Resource) -> str:
+    return f"See `kubectl describe {resource.title.lower()} -n {resource.namespace}`."
+
+
+def _selector(service: Resource) -> str:
+    return f"--selector={MANAGED},{NAME}={service.kind.lower()},{INSTANCE}={service.name}"
 
 
 def stop(kubectl: Kubectl, target: str) -> None:
@@ -53,7 +116,7 @@ def stop(kubectl: Kubectl, target: str) -> None:
     service = _find(kubectl, target)
     if service.kind not in SERVICES:
         raise InputError(f"{target}: {service.kind} is not a service kind", f"Use one of {', '.join(SERVICES)}.")
-    selector = f"--selector={MANAGED},{NAME}={service.kind.lower()},{INSTANCE}={service.name}"
+    selector = _selector(service)
     _check_may_stop(kubectl, selector)
     # Just after `resume`, the condition is still that of the earlier pause, while the operator starts the service.
     is_current = PAUSE.value_in(service) == "true" or _operator_reports(kubectl, target, is_paused=False)
@@ -76,12 +139,14 @@ def stop(kubectl: Kubectl, target: str) -> None:
 
 
 def _operator_reports(kubectl: Kubectl, target: str, *, is_paused: bool) -> bool:
-    """Wait until the operator has added or removed a resource's `Paused` condition, as `is_paused` says.
+    """Wait until the operator has added or removed a resource's `Paused` condition, as `is_paused` says."""
+    return _wait_for(kubectl, target, lambda found: ("Paused" in found.conditions) == is_paused)
 
-    Returns False if that takes longer than `NOTICE_SECONDS`.
-    """
+
+def _wait_for(kubectl: Kubectl, target: str, is_done: Callable[[Resource], bool]) -> bool:
+    """Wait until a resource satisfies `is_done`. Return False if that takes longer than `NOTICE_SECONDS`."""
     deadline = time.monotonic() + NOTICE_SECONDS
-    while ("Paused" in _find(kubectl, target).conditions) != is_paused:
+    while not is_done(_find(kubectl, target)):
         if time.monotonic() > deadline:
             return False
         time.sleep(POLL_SECONDS)

@@ -14,9 +14,10 @@ ResourceArgument = Annotated[str, typer.Argument(metavar="KIND/NAME", help="The 
 
 @cluster_options
 def pause(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
-    """Make the operator leave a resource and its Kubernetes objects unchanged, until you run `resume`.
+    """Stop the messages of a StoreQueue, Peerfeed, Forwarder or Shovel, until you run `resume`.
 
-    The resource's pods keep running.
+    This sets `spec.pause`, and waits up to 30 seconds for its effect. For any other kind, it pauses only the
+    reconciliation: the operator leaves the resource's Kubernetes objects unchanged, and its pods keep running.
     """
     maintenance.pause(kubectl, resource)
 
@@ -29,7 +30,7 @@ def stop(service: ResourceArgument, *, kubectl: Kubectl) -> None:
 
 @cluster_options
 def resume(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
-    """Undo `pause` or `stop`."""
+    """Undo `pause` or `stop`. A stopped Shovel is only started, and keeps its `spec.pause`."""
     maintenance.resume(kubectl, resource)
 
 

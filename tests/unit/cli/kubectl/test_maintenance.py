@@ -1,12 +1,13 @@
 """The changes that `kubectl forebay purge-now` and `resume` make. The cluster is a fake."""
 
 import json
+from unittest.mock import Mock
 
 import pytest
 
 from forebay.api import annotations
-from forebay.cli.errors import IncompleteError, InputError
-from forebay.cli.kubectl import maintenance_commands, options
+from forebay.cli.errors import CliError, IncompleteError, InputError
+from forebay.cli.kubectl import maintenance, maintenance_commands, options
 from forebay.cli.kubectl.cluster import PLURALS
 from unit.cli.kubectl.api_objects import condition, outfeed, resource
 
@@ -58,4 +59,42 @@ def test_purge_of_a_deleted_service_is_requested_from_its_spill(cluster):
 def test_resume_ends_the_pause(cluster, capsys):
     maintenance_commands.resume(resource="outfeed/hub", **OPTIONS)
     assert cluster.patches == [("hub", {annotations.PAUSED: None})]
-    assert capsys.readouterr().out == "Resumed Outfeed/hub.\n"
+    assert capsys.readouterr().out == "Resumed the reconciliation of Outfeed/hub.\n"
+
+
+def cluster_with(monkeypatch, kind, *, is_annotated, is_paused, replicas=0):
+    """Return a fake kubectl with one resource, whose status no operator updates."""
+    monkeypatch.setattr(maintenance, "NOTICE_SECONDS", -1)
+    metadata = {"name": "one", "namespace": "news", "generation": 1}
+    metadata["annotations"] = {annotations.PAUSED: "true"} if is_annotated else {}
+    body = {"kind": kind, "metadata": metadata, "spec": {"pause": is_paused}}
+    listed = {PLURALS[kind]: [body], "statefulsets.apps": [{"spec": {"replicas": replicas}}]}
+    return Mock(items=lambda plural, *_: listed[plural], get=lambda *_: body)
+
+
+def patched(kubectl):
+    """Return the top-level field of each patch."""
+    return [next(iter(json.loads(call.args[5].removeprefix("--patch=")))) for call in kubectl.run.call_args_list]
+
+
+def test_pause_that_is_not_confirmed_says_so(monkeypatch, capsys):
+    kubectl = cluster_with(monkeypatch, "StoreQueue", is_annotated=False, is_paused=False)
+    maintenance.pause(kubectl, "storequeue/one")
+    assert patched(kubectl) == ["spec"]
+    assert "messages may still be delivered" in capsys.readouterr().err
+
+
+def test_pause_that_the_annotation_blocks_fails(monkeypatch):
+    kubectl = cluster_with(monkeypatch, "StoreQueue", is_annotated=True, is_paused=False)
+    with pytest.raises(CliError, match="keeps the operator from applying it"):
+        maintenance.pause(kubectl, "storequeue/one")
+
+
+@pytest.mark.parametrize(
+    ("kind", "replicas", "fields"),
+    [("StoreQueue", 0, ["metadata", "spec"]), ("Shovel", 1, ["metadata", "spec"]), ("Shovel", 0, ["metadata"])],
+)
+def test_resume_ends_both_pauses_but_only_starts_a_stopped_shovel(monkeypatch, kind, replicas, fields):
+    kubectl = cluster_with(monkeypatch, kind, is_annotated=True, is_paused=True, replicas=replicas)
+    maintenance.resume(kubectl, f"{kind.lower()}/one")
+    assert patched(kubectl) == fields
