@@ -1,6 +1,7 @@
 """Declares the form fields of actions, and reads their submitted values."""
 
 import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -21,6 +22,7 @@ class Field(NamedTuple):
 
 
 ENCODING = Field("encoding", "Body encoding", "Use hex for binary data.", choices=("text", "hex"))
+EXPECTED = Field("expected", "The count of the selected messages", required=True)
 BODY = Field("body", "Body", multiline=True)
 
 
@@ -71,9 +73,21 @@ class Form:
         text = self.text(field)
         if not text:
             return default
+        if re.fullmatch(r"\d{1,3}(,\d{3})+", text):  # as the console's tables show it
+            text = text.replace(",", "")
         if not (text.isascii() and text.isdigit() and len(text) <= 20 and minimum <= int(text) <= maximum):
             raise ConsoleError(f"{field.label}: {text[:40]!r} is not a whole number from {minimum} to {maximum}")
         return int(text)
+
+    def expected(self) -> int:
+        """Return the number of messages that the user has agreed to act on."""
+        return self.integer(EXPECTED, 0, 1, 2**64 - 1)
+
+    def check_count(self, found: int) -> None:
+        """Refuse to act on `found` messages if the user has agreed to fewer."""
+        if found > (expected := self.expected()):
+            problem = f"the selection has grown from {expected:,} to {found:,}, so nothing was changed"
+            raise ConsoleError(problem, "Check the new count, and confirm again.")
 
     def pairs(self, field: Field) -> dict[str, str]:
         """Return the `name: value` lines of a field."""

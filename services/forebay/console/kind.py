@@ -36,6 +36,13 @@ class Caution(str):
     __slots__ = ()
 
 
+class Counted(NamedTuple):
+    """The number of messages that a form selects, with a remark for the user."""
+
+    number: int
+    note: str = ""
+
+
 Outcome = str | Sequence[Section] | Download
 """The result of an action: a confirmation text, page sections to show below the form, or a file to download."""
 
@@ -56,6 +63,8 @@ class Action:
     """Whether the user must confirm the action by typing the item's name."""
     subject: Callable[[Call], Awaitable[Section]] | None = None
     """A function that describes what the form would act on, if that is not the item itself."""
+    count: Callable[[Call], Awaitable[Counted]] | None = None
+    """A function that counts the selected messages before the action is offered. `run` reads `Form.expected`."""
     removes_item: bool = False
     """Whether the item disappears soon afterward, so that the confirmation belongs on its service's page."""
     read_only: bool = False

@@ -119,6 +119,13 @@ class ConsoleSite:
             return web.Response(body=outcome.content, content_type="application/octet-stream", headers=headers)
         form: dict[str, Any] = {"item": item, "kind": KINDS[item.ref.kind], "action": action, "values": values}
         form["subject"] = action.subject and await self._call(item, action.subject, values, read_only=True)
+        form["counted"] = None
+        if action.count and submitted:
+            counted = await self._call(item, action.count, values, read_only=True, seconds=ACTION_TIMEOUT)
+            if isinstance(counted, Problem):
+                outcome = outcome or counted
+            else:
+                form["counted"] = counted
         if isinstance(outcome, Problem):
             status = HTTPStatus.FORBIDDEN if outcome.reason == DENIED else HTTPStatus.BAD_REQUEST
             return self._render(request, snapshot, "action", status, error=outcome, sections=[], **form)
@@ -134,13 +141,19 @@ class ConsoleSite:
         return outcome
 
     async def _call[T](
-        self, item: Item, work: Callable[[Call], Awaitable[T]], values: Mapping[str, str], *, read_only: bool
+        self,
+        item: Item,
+        work: Callable[[Call], Awaitable[T]],
+        values: Mapping[str, str],
+        *,
+        read_only: bool,
+        seconds: float = 0,
     ) -> T | Problem:
         """Run the query or action `work` against the service that hosts `item`, with a timeout.
 
         Return its result, or a `Problem` that describes the failure.
         """
-        timeout = QUERY_TIMEOUT if read_only else ACTION_TIMEOUT
+        timeout = seconds or (QUERY_TIMEOUT if read_only else ACTION_TIMEOUT)
         remedy = "" if read_only else UNKNOWN_OUTCOME
         watcher = self._monitor.watchers.get(item.service)
         try:

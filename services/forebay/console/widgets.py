@@ -162,6 +162,7 @@ class Message(NamedTuple):
     """A remark on how the displayed `body` differs from the real one, such as being truncated or in hex."""
     facts: Mapping[str, Cell]
     download: str
+    actions: Sequence[Link]
 
 
 class Messages(NamedTuple):

@@ -213,7 +213,10 @@ async def test_console_browses_replays_and_purges_the_jobs(server):
         (page,) = await messages.browse(Call(item, session, Form(among)))
         assert len(page.messages) == len(BODIES)
         assert (await messages.download(Call(item, session, Form(among | {"position": "4"})))).content == b"4"
-        assert await selected_messages.replay(Call(item, session, Form(among | {"count": "2"}))) == "Replayed: 2."
+        assert (
+            await selected_messages.replay(Call(item, session, Form(among | {"count": "2", "expected": "5"})))
+            == "Replayed: 2."
+        )
         assert await contents(store, "jobs") == [(body, 0) for body in BODIES[:2]]
         assert await messages.purge(Call(item, session, Form({}))) == "Purged: 2."
         assert await selected_messages.delete(Call(item, session, Form(among | {"expected": "3"}))) == "Deleted: 3."

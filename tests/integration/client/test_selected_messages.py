@@ -212,13 +212,12 @@ async def test_console_selects_and_counts_before_it_deletes(server, store, monke
 
         [page] = await messages.browse(call(error="card"))
         assert [each.position for each in page.messages] == [0, 2]
-        assert page.next_url.endswith("position=4&error=card")
+        assert page.next_url.endswith("next=4&error=card")
         with pytest.raises(ConsoleError, match="no message is selected"):
             await selected_messages.delete(call(expected="6"))
-        with pytest.raises(ConsoleError, match="3 messages match"):
-            await selected_messages.delete(call(error="stock"))
+        assert (await selected_messages.count_deletable(call(error="stock"))).number == 3
         assert await selected_messages.delete(call(error="stock", expected="3")) == "Deleted: 3."
-        assert await selected_messages.replay(call(at="0")) == "Replayed: 1."
+        assert await selected_messages.replay(call(at="0", expected="1")) == "Replayed: 1."
         assert (await ids(store, "jobs"), await ids(store, "failed")) == ("m0", "m2 m4")
 
         tracing = asyncio.create_task(selected_messages.trace(call(id="new")))

@@ -12,6 +12,7 @@ from forebay.common.errors import ForebayError
 from forebay.console.forms import Form
 from forebay.console.kind import Call, Caution
 from forebay.console.kinds import messages, selected_messages
+from forebay.console.kinds.selector_fields import read_selector
 from forebay.console.model import Item
 from forebay.console.session import Session
 from forebay.console.source import Endpoint, Ref
@@ -39,7 +40,7 @@ async def server(tmp_path):
 @pytest.fixture
 async def call(server):
     async with Session(Ref("Store", "default", "main"), Endpoint(server.address)) as session:
-        yield Call(Item(Ref("StoreQueue", "default", "dead"), Health.OK, "running"), session, Form({}))
+        yield Call(Item(Ref("StoreQueue", "default", "dead"), Health.OK, "running"), session, Form({"expected": "99"}))
 
 
 @pytest.fixture
@@ -89,7 +90,7 @@ async def test_replay_names_a_consumer_that_holds_the_dead_letters(call, store):
 
 async def test_dead_letters_of_a_removed_queue_are_replayed_to_another(call, store):
     await dead_letter(store, b"a", "unbound")
-    assert await selected_messages.replay(call._replace(form=Form({"to": "jobs"}))) == "Replayed: 1."
+    assert await selected_messages.replay(call._replace(form=Form({"to": "jobs", "expected": "1"}))) == "Replayed: 1."
     assert await contents(store, "jobs") == [(b"a", 0)]
 
 
@@ -119,7 +120,7 @@ async def test_errors_of_a_long_queue_are_shown_as_far_as_they_were_read(call, s
     monkeypatch.setattr(messages, "SEARCH_SECONDS", 0)
     problem, table = await messages.errors(call)
     assert "forebay store errors" in problem.remedy
-    assert "KeyError" in table.rows[0]
+    assert "KeyError" in map(str, table.rows[0])
 
 
 async def test_a_search_that_runs_out_of_time_continues_on_the_next_page(call, store, monkeypatch):
@@ -149,3 +150,24 @@ async def test_replay_publishes_in_batches_and_keeps_the_order(call, store, monk
     assert await selected_messages.replay(call) == "Replayed: 20."
     assert most > 1
     assert await contents(store, "jobs") == [(body, 0) for body in bodies]
+
+
+async def test_no_action_exceeds_the_count_that_was_shown(call, store):
+    for body in (b"a", b"b", b"c"):
+        await dead_letter(store, body, "jobs")
+    await store.publish("dead", b"other")
+    assert (await selected_messages.count_replayable(call)).number == 3
+    with pytest.raises(ForebayError, match="count of the selected messages is required"):
+        await selected_messages.replay(call._replace(form=Form({})))
+    with pytest.raises(ForebayError, match="grown from 3 to 4"):
+        await selected_messages.delete(call._replace(form=Form({"key": "dead", "expected": "3"})))
+    assert (
+        await selected_messages.replay(call._replace(form=Form({"expected": "1"})))
+        == "Replayed: 1. Not dead letters: 1."
+    )
+    assert [body for body, _ in await contents(store, "dead")] == [b"b", b"c", b"other"]
+
+
+def test_selector_takes_the_values_that_the_errors_page_shows():
+    selector = read_selector(Form({"at": "2,000", "error": '"id" ' + "é" * 300}))
+    assert (selector.position, selector.error) == (2000, '"id" ' + "é" * 125)

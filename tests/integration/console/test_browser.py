@@ -94,6 +94,8 @@ async def act(page, label, **fields):
     await link(page, label).click()
     for name, value in fields.items():
         await page.locator(f"[name={name}]").fill(value)
+    if label.startswith("Replay"):
+        await button(page, "Count").click()
     await button(page, label).click()
 
 
@@ -214,6 +216,65 @@ async def test_focused_link_closes_its_own_connection_after_a_row_has_gone(page,
         await expect(rows).to_have_count(2)
         await page.keyboard.press("Enter")
         await expect(page.locator("main dl")).to_contain_text(peers[1])
+
+
+@pytest.mark.parametrize(("name", "uses_mouse"), [("tenant-0020", True), ("tenant-0021", False)])
+async def test_page_stays_live_while_its_content_has_the_focus(page, store, name, uses_mouse):
+    await page.goto(f"/r/StoreQueue/default/{name}")
+    await (page.locator("h1").click() if uses_mouse else link(page, "Skip to content").press("Enter"))
+    await expect(page.locator("main")).to_be_focused()
+    await store.publish(name, b"x")
+    await expect(tile(page, "Ready")).to_have_text("1")
+
+
+async def test_focus_follows_a_queue_whose_row_moves(page, store):
+    await page.goto("/r/StoreQueue?queues.q=tenant-003")
+    await link(page, "Ready").click()
+    await expect(page.locator("[aria-sort=descending]")).to_be_visible()
+    await link(page, "tenant-0031").focus()
+    await store.publish("tenant-0038", b"x")
+    await expect(page.locator("tbody th").first).to_have_text("tenant-0038")
+    await page.keyboard.press("Enter")
+    await expect(page.locator("h1")).to_have_text("tenant-0031")
+
+
+async def test_error_leads_to_its_messages_and_back_never_widens_a_replay(page, store):
+    errors = ["no  customer\n" + "x" * 300, "out of stock", "out of stock"]
+    for _ in errors:
+        await store.publish("jobs", b"job")
+    async with store.consume("jobs") as consumer:
+        for error in errors:
+            (await anext(aiter(consumer))).reject(error=error)
+
+    async def has_dead_letters(count):
+        return (await store.queue("rejects")).status.ready == count
+
+    await eventually(lambda: has_dead_letters(3))
+    await page.goto("/r/StoreQueue/default/rejects/errors")
+    await page.locator("tr", has_text="no customer").get_by_role("link", name="Replay").press("Enter")
+    await expect(page.locator("#counted")).to_contain_text("Selected: 1.")
+    await button(page, "Replay").press("Enter")
+    await expect(page.locator("#notice")).to_have_text("Replayed: 1.")
+    await page.go_back()
+    await expect(page.locator("#counted")).to_contain_text("Selected: 0.")
+    await expect(button(page, "Replay")).to_have_count(0)
+
+    await page.go_back()
+    await page.locator("tr", has_text="out of stock").get_by_role("link", name="Browse").click()
+    await expect(page.locator(".messages summary")).to_have_count(2)
+    await page.locator(".messages summary").first.click()
+    await link(page, "Delete").first.click()
+    await expect(page.locator("#counted")).to_contain_text("Selected: 1.")
+    await page.get_by_label("At position").fill("")
+    await expect(page.locator("#counted")).to_have_count(0)
+    await page.get_by_label("Error contains").fill("stock")
+    await page.keyboard.press("Enter")
+    await expect(page.locator("#counted")).to_contain_text("Selected: 2.")
+    assert await has_dead_letters(2)
+    await page.locator("#confirm").fill("rejects")
+    await button(page, "Delete messages").click()
+    await expect(page.locator("#notice")).to_have_text("Deleted: 2.")
+    assert len(await store.get("jobs", 9)) == 1
 
 
 async def test_page_says_that_a_selection_pauses_its_updates(page):

@@ -150,7 +150,7 @@ async def test_the_dead_letters_of_a_shovel_are_replayed_through_it(deployment, 
     office.queue("out", bindings=["in.#"])
     await office.applied()
     await console.sees(page("StoreQueue", "dead"), "Replay")
-    assert "Replayed: 1." in (await console.submit(f"{page('StoreQueue', 'dead')}/replay"))[1]
+    assert "Replayed: 1." in (await console.submit(f"{page('StoreQueue', 'dead')}/replay?count=", expected="1"))[1]
     [moved] = await messages(office, "out", 1)
     assert (moved.address, moved.body, dict(moved.headers)) == ("in.north", b"sale", {"k": "v", "x-shovel-hops": "1"})
     await until_depth(branch, "dead", 0)

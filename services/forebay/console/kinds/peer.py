@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from forebay.client.outfeed.client import OutfeedClient
 from forebay.console.formats import enum_label, format_time
 from forebay.console.forms import Field
-from forebay.console.kind import Action, Call, Kind
+from forebay.console.kind import Action, Call, Counted, Kind
 from forebay.console.metrics import Metric
 from forebay.console.model import Edge, Item, Snapshot
 from forebay.console.session import first
@@ -113,8 +113,18 @@ async def resume(call: Call) -> str:
     return "Sending has resumed."
 
 
+async def count_dead_letters(call: Call) -> Counted:
+    """Count the dead letters that `replay` would requeue."""
+    client, ids = call.session.client(OutfeedClient), call.form.text(MESSAGE_IDS).split()
+    found = 0
+    async for _ in client.dead_letters(call.item.ref.name, *ids, reason=call.form.text(REASON)):
+        found += 1
+    return Counted(found)
+
+
 async def replay(call: Call) -> str:
     """Requeue a peer's dead letters."""
+    call.form.check_count((await count_dead_letters(call)).number)
     client, ids = call.session.client(OutfeedClient), call.form.text(MESSAGE_IDS).split()
     return f"Replayed: {await client.replay(call.item.ref.name, *ids, reason=call.form.text(REASON)):,}."
 
@@ -155,6 +165,7 @@ PEER = Kind(
             replay,
             "Queue this peer's dead-lettered articles again, with their tries reset.",
             [REASON, MESSAGE_IDS],
+            count=count_dead_letters,
         ),
     ),
     edges=edges,

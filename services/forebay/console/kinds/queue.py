@@ -32,7 +32,7 @@ from forebay.console.kinds.messages import (
     queue_name,
 )
 from forebay.console.kinds.repairs import DELETE_QUEUE
-from forebay.console.kinds.selected_messages import DELETE_SELECTED, TRACE, replay
+from forebay.console.kinds.selected_messages import DELETE_SELECTED, TRACE, count_replayable, replay
 from forebay.console.kinds.selector_fields import SELECTOR_FIELDS
 from forebay.console.metrics import Metric
 from forebay.console.model import Item
@@ -81,6 +81,7 @@ def facts(item: Item) -> dict[str, Cell]:
     status: pb.QueueStatus = item.data
     return {
         "Defined by": f"StoreQueue {item.ref.name}" if is_resource(status) else queue_origin(status),
+        "Paused": "To resume deliveries, remove pause from its StoreQueue or policy." if status.paused else "",
         "Rules": rules_name(status),
         "Features": features(status.declaration),
         "Arguments": status.declaration.arguments,
@@ -221,6 +222,7 @@ QUEUE = Kind(
             "Return failed jobs to this queue, or the dead letters among its messages to the queues that they came "
             "from. If you fill in further fields, only the matches are replayed.",
             [COUNT, TO_QUEUE, *SELECTOR_FIELDS],
+            count=count_replayable,
         ),
         DELETE_SELECTED,
         Action(

@@ -144,7 +144,8 @@ REPAIR_ACTIONS = (
         "close-connection",
         "Close connection",
         close_connections,
-        "Its unacknowledged messages are requeued, and its exclusive queues are erased. The client may connect again.",
+        "Its exclusive queues are erased. Its unacknowledged messages are requeued, unless it is a Python worker, "
+        "which reconnects and keeps them. To take a job from such a worker, stop the worker.",
         [CONNECTION, USER, REASON],
         subject=describe_connection,
         destructive=True,

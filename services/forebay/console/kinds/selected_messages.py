@@ -6,14 +6,15 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress
 
 from forebay.client.store.client import Store
-from forebay.client.store.selection import Progress
+from forebay.client.store.replays import is_dead_letter
+from forebay.client.store.selection import MAX_COUNT, Progress
+from forebay.client.store.selector import Selector
 from forebay.client.store.target import PublishTarget
 from forebay.client.store.trace_events import kind_name, reason_name
 from forebay.common.errors import ForebayError
 from forebay.common.plurals import Count
 from forebay.console.formats import format_time
-from forebay.console.forms import Field
-from forebay.console.kind import Action, Call, Caution
+from forebay.console.kind import Action, Call, Caution, Counted
 from forebay.console.kinds.messages import COUNT, MAX_REPLAY, REPLAY_SECONDS, TO_QUEUE, queue_name
 from forebay.console.kinds.selector_fields import SELECTOR_FIELDS, TRACE_FIELDS, read_selector
 from forebay.console.source import ConsoleError
@@ -22,13 +23,26 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 TRACE_SECONDS = 3.0
 MAX_EVENTS = 500
-EXPECTED = Field("expected", "Number of messages", "Leave it empty to count them first.")
+
+
+async def count_replayable(call: Call) -> Counted:
+    """Count the messages that `replay` would move, up to its limits."""
+    select, limit = read_selector(call.form), call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY)
+    takes_any = bool(call.form.name(TO_QUEUE) or (select and select.failed))
+    found, deadline = 0, time.monotonic() + REPLAY_SECONDS
+    async with aclosing(call.session.client(Store).find_steps(queue_name(call.item), select, 0, MAX_COUNT)) as steps:
+        async for step in steps:
+            found += sum(takes_any or is_dead_letter(each.message) for each in step.deliveries)
+            if found > limit or (step.next and (found == limit or time.monotonic() > deadline)):
+                return Counted(min(found, limit), "More may match, which this replay leaves.")
+    return Counted(found, "" if found or takes_any else "To select failed jobs, change the field Among.")
 
 
 async def replay(call: Call) -> str:
     """Replay the selected failed jobs or dead letters of a queue, or all its dead letters if none is selected."""
     select = read_selector(call.form)
     limit, target = call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY), PublishTarget(queue=call.form.name(TO_QUEUE))
+    limit = min(limit, call.form.expected())
     steps = call.session.client(Store).replay_steps(queue_name(call.item), select, target, limit)
     done, skipped, is_complete = await _run(steps, "replay", time.monotonic() + REPLAY_SECONDS)
     warning = f" Not dead letters: {skipped:,}." if skipped else ""
@@ -37,23 +51,27 @@ async def replay(call: Call) -> str:
     return (Caution if warning or not done else str)(f"Replayed: {done:,}.{warning}")
 
 
-async def delete(call: Call) -> str:
-    """Delete the selected messages of a queue, if the form states their number."""
-    if (select := read_selector(call.form)) is None:
-        raise ConsoleError("no message is selected", "Fill in a field, or use Purge to delete all messages.")
-    store = call.session.client(Store)
-    name = queue_name(call.item)
-    deadline = time.monotonic() + REPLAY_SECONDS
-    expected = call.form.integer(EXPECTED, 0, 1, 2**64 - 1)
-    found, held, is_complete = await _run(store.purge_steps(name, select, dry_run=True), "count", deadline)
+async def count_deletable(call: Call) -> Counted:
+    """Count the messages that `delete` would delete."""
+    steps = call.session.client(Store).purge_steps(queue_name(call.item), _required_selector(call), dry_run=True)
+    found, held, is_complete = await _run(steps, "count", time.monotonic() + REPLAY_SECONDS)
     if not is_complete:
         raise ConsoleError(f"the search takes over {REPLAY_SECONDS:g} s", "Use the command `forebay store purge`.")
-    if not found:
-        raise ConsoleError("no ready or delayed message matches", _describe_held(held).strip())
-    if found != expected:
-        remedy = f"Nothing was deleted. To delete, enter {found} as the {EXPECTED.label.lower()}."
-        raise ConsoleError(f"{Count(found, 'message matches', 'messages match'):,}", remedy + _describe_held(held))
-    done, held, is_complete = await _run(store.purge_steps(name, select), "deletion", deadline)
+    return Counted(found, _describe_held(held).strip())
+
+
+def _required_selector(call: Call) -> Selector:
+    if (select := read_selector(call.form)) is None:
+        raise ConsoleError("no message is selected", "Fill in a field, or use Purge to delete all messages.")
+    return select
+
+
+async def delete(call: Call) -> str:
+    """Delete the selected messages of a queue, unless there are more than the user has seen counted."""
+    deadline = time.monotonic() + REPLAY_SECONDS
+    call.form.check_count((await count_deletable(call)).number)
+    steps = call.session.client(Store).purge_steps(queue_name(call.item), _required_selector(call))
+    done, held, is_complete = await _run(steps, "deletion", deadline)
     warning = _describe_held(held) + ("" if is_complete else " More may match. Delete again.")
     return (Caution if warning else str)(f"Deleted: {done:,}.{warning}")
 
@@ -111,7 +129,8 @@ DELETE_SELECTED = Action(
     delete,
     "Permanently delete the ready and delayed messages, or the failed jobs, that match all fields that you fill in. "
     "The others keep their order.",
-    [*SELECTOR_FIELDS, EXPECTED],
+    SELECTOR_FIELDS,
+    count=count_deletable,
     destructive=True,
 )
 TRACE = Action(

@@ -1,7 +1,10 @@
 """The form fields with which the actions of a queue select messages."""
 
 from forebay.client.store.selector import REASONS, Selector
-from forebay.console.forms import Field, Form
+from forebay.console.forms import Field, Form, input_text
+from forebay.console.source import ConsoleError
+from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.protocols.store.failures import MAX_NAME_BYTES, OTHER_ERRORS, clip
 
 ANY = "any"
 MESSAGE_ID = Field("id", "Message ID")
@@ -33,6 +36,30 @@ def read_selector(form: Form) -> Selector | None:
         routing_key=form.name(ROUTING_KEY) if ROUTING_KEY.name in values else None,
         headers=form.pairs(HEADER) or None,
         reason=values.get(REASON.name),
-        error=values.get(ERROR.name),
+        error=_error_text(form) if ERROR.name in values else None,
         failed=AMONG.name in values,
     )
+
+
+def _error_text(form: Form) -> str:
+    """Return as much of the entered error as a selector takes. An error may itself begin with a quote."""
+    try:
+        text = form.name(ERROR)
+    except ConsoleError:
+        text = form.text(ERROR)
+    return clip(text, MAX_NAME_BYTES)
+
+
+def among(*, failed: bool) -> dict[str, str]:
+    """Return the field values that select among a queue's failed jobs, or else among its messages."""
+    return {AMONG.name: FAILED_JOBS} if failed else {}
+
+
+def values_for_error(group: pb.ErrorGroup) -> dict[str, str]:
+    """Return the field values that select the messages with an error. They are empty if no selector can."""
+    if group.error == OTHER_ERRORS:
+        return {}
+    values = among(failed=group.failed)
+    if group.error:
+        return values | {ERROR.name: input_text(clip(group.error, MAX_NAME_BYTES))}
+    return values | next(({REASON.name: name} for name, reason in REASONS.items() if reason == group.reason), {})

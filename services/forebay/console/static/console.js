@@ -48,8 +48,19 @@
     schedule();
     showOffline(problem ?? "");
     if (!page) return;
-    Idiomorph.morph(byId("page"), page, { ignoreActiveValue: true, callbacks });
+    const focused = document.activeElement;
+    const href = focused.matches("a:not([data-update])") && focused.getAttribute("href");
+    // Idiomorph skips all children of the focused element with this option, so it is only for text fields.
+    Idiomorph.morph(byId("page"), page, { ignoreActiveValue: focused.matches("input, textarea"), callbacks });
+    if (href) keepFocusOn(href);
     Charts.draw();
+  }
+
+  // An update can refill the focused link with another target, which Enter would then open.
+  function keepFocusOn(href) {
+    if (document.activeElement.getAttribute("href") === href) return;
+    document.activeElement.blur();
+    byId("main").querySelector(`a[href="${CSS.escape(href)}"]`)?.focus({ preventScroll: true });
   }
 
   function schedule() {
@@ -66,6 +77,8 @@
   }
 
   document.addEventListener("input", ({ target }) => {
+    // The count was for the former values.
+    if (target.closest("#selection")) byId("counted")?.remove();
     const table = target.form?.dataset.filter;
     if (!table) return;
     const url = new URL(location.href);

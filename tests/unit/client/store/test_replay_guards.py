@@ -205,10 +205,10 @@ def test_command_deletes_after_a_confirmation(store, monkeypatch, capsys):
 
 @pytest.mark.parametrize(
     ("expected", "seconds", "problem"),
-    [("", 60, "3 messages match"), ("2", 60, "3 messages match"), ("3", -1, "the search takes over")],
+    [("", 60, "is required"), ("2", 60, "grown from 2 to 3"), ("3", -1, "the search takes over")],
     ids=["no number", "wrong number", "unfinished count"],
 )
-async def test_console_deletes_nothing_without_the_exact_number(store, monkeypatch, expected, seconds, problem):
+async def test_console_deletes_nothing_beyond_the_shown_count(store, monkeypatch, expected, seconds, problem):
     monkeypatch.setattr(selected_messages, "REPLAY_SECONDS", seconds)
     call = Mock(item=Mock(label="failed"), form=Form({"reason": "rejected", "expected": expected}))
     call.session.client.return_value = store
