@@ -43,6 +43,7 @@ LIVE_FIELDS: dict[str, Any] = {
     "tls": True,
     "access": True,
     "server_names": True,
+    "log_level": True,
     "clients": True,
     "client_namespaces": True,
     "image": True,

@@ -26,6 +26,7 @@ from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.data_directory import DataDirectoryLock
+from forebay.runtime.monitoring.logs import process_level
 from forebay.runtime.service import Degradation, ResourceService
 from forebay.runtime.tasks import Supervisor
 
@@ -159,6 +160,8 @@ class BaseService[R: Announcer | ConduitNode | Outfeed | Router | Shovel | Store
             self._access = common_policy(self._access, self._stated_policy(manifest.get("spec"), resource, document))
         else:
             self._access = policy_of(resource, in_cluster=document.from_kubernetes)
+        if selection.resource is not None:
+            process_level.state(self.resource, selection.resource.spec.log_level)
         if manifest and document.from_kubernetes:
             self._client_series = series_in(manifest)
         self._apply_users(selection)
@@ -193,6 +196,7 @@ class BaseService[R: Announcer | ConduitNode | Outfeed | Router | Shovel | Store
     async def drain(self) -> None:
         """Unlock the data directory at shutdown. A subclass that overrides this method calls it as its last step."""
         await self._data.release()
+        process_level.state(self.resource, None)
 
     @abstractmethod
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> S:

@@ -8,6 +8,8 @@ from structlog.contextvars import bound_contextvars
 
 from forebay.common.errors import SettingsError
 from forebay.runtime import Secret, configure_logs
+from forebay.runtime.monitoring.logs import log_debug, process_level
+from forebay.runtime.monitoring.throttled_log import ThrottledLog
 
 
 @pytest.fixture
@@ -115,3 +117,27 @@ def test_unknown_level_is_refused_with_the_choices(monkeypatch):
     monkeypatch.setenv("FOREBAY_LOG_LEVEL", "verbose")
     with pytest.raises(SettingsError, match="FOREBAY_LOG_LEVEL is 'verbose': use one of debug, info, warning, error"):
         configure_logs()
+
+
+def test_services_of_a_process_share_the_most_detailed_level(logged):
+    process_level.state("quiet", "error")
+    process_level.state("examined", "debug")
+    log_debug("shown")
+    process_level.state("examined", None)
+    structlog.stdlib.get_logger("forebay.x").warning("hidden")
+    process_level.state("quiet", None)
+    log_debug("hidden")
+    structlog.stdlib.get_logger("forebay.x").info("shown again")
+    assert [entry["event"] for entry in logged()] == ["shown", "shown again"]
+
+
+def test_debug_level_shows_the_warnings_beyond_a_rate_limit(logged):
+    throttled = ThrottledLog("call refused", lambda: 0.0)
+    process_level.state("examined", "debug")
+    for _ in range(2):
+        throttled.warn(password="hunter2")
+    process_level.state("examined", None)
+    assert [(entry["level"], entry["password"] == "hunter2") for entry in logged()] == [
+        ("warning", False),
+        ("debug", False),
+    ]

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:976e63e7467590d3f36fb3a6f0efa27d27885a58bfd45674f712761e8544854d
+    forebay.dev/checksum: sha256:62b2a7c91d1ebbdd3a146215e71347290f7696a57a20e12691add94d42be8077
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1335,6 +1335,15 @@ spec:
                     message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
                 maxItems: 32
                 x-kubernetes-list-type: atomic
+              logLevel:
+                description: 'Log level, which changes without a restart. Default: the chart''s `logLevel` or FOREBAY_LOG_LEVEL,
+                  or `info`.'
+                type: string
+                enum:
+                - debug
+                - info
+                - warning
+                - error
               listeners:
                 description: Network listeners.
                 type: object

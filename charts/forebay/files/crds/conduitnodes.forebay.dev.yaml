@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:483fe3f5bc0a0103d80f8e7200e80f825f3d74ca5b6b94da2dc880bfe3d8a4e8
+    forebay.dev/checksum: sha256:846c54184533f13dada9fdf0a8f0929451f7c6fce8a71f7ebbd252cd55f13909
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1325,6 +1325,15 @@ spec:
                     message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
                 maxItems: 32
                 x-kubernetes-list-type: atomic
+              logLevel:
+                description: 'Log level, which changes without a restart. Default: the chart''s `logLevel` or FOREBAY_LOG_LEVEL,
+                  or `info`.'
+                type: string
+                enum:
+                - debug
+                - info
+                - warning
+                - error
               peerId:
                 description: ID by which peers identify the node, including across restarts. In Kubernetes the first pod uses
                   this ID and each other pod appends its ordinal as one more byte. If omitted, it is derived from the resource's

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:58424693db65680748ee1ad4f8b94926d5151840b6ba3622daf7d6af479fb000
+    forebay.dev/checksum: sha256:14330b1e91a14170dbd6f22346d94e49353d21db140d2aadf7541f3bf3ac226e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1320,6 +1320,15 @@ spec:
                     message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
                 maxItems: 32
                 x-kubernetes-list-type: atomic
+              logLevel:
+                description: 'Log level, which changes without a restart. Default: the chart''s `logLevel` or FOREBAY_LOG_LEVEL,
+                  or `info`.'
+                type: string
+                enum:
+                - debug
+                - info
+                - warning
+                - error
               spillRef:
                 description: Spill that stores the backlogs of slow or unavailable peers.
                 type: object

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:652c69f1d7eb9369ab6ca8808740512cae4577be9939e0b167d2e1d8f0afad07
+    forebay.dev/checksum: sha256:a64461d08188fb3181cf321c183eb26d94a9bf4b0a283a3a0ce4a1824cdf28d4
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1330,6 +1330,15 @@ spec:
                     message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
                 maxItems: 32
                 x-kubernetes-list-type: atomic
+              logLevel:
+                description: 'Log level, which changes without a restart. Default: the chart''s `logLevel` or FOREBAY_LOG_LEVEL,
+                  or `info`.'
+                type: string
+                enum:
+                - debug
+                - info
+                - warning
+                - error
               domain:
                 description: Name of the domain, the group of routers that this Router belongs to. It is the part after `@`
                   in the names of threads (message endpoints). A change requires a restart, which the operator performs.

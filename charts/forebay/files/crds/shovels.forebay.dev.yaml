@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:dde0b962052c0e4b859cc97ca5488ad9334904df6c4365c146a00962f51eda72
+    forebay.dev/checksum: sha256:9d326e02978acc19e5c26b6a5fefdf06a6ae820c09cc1e323b6986d0fb145370
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1330,6 +1330,15 @@ spec:
                     message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
                 maxItems: 32
                 x-kubernetes-list-type: atomic
+              logLevel:
+                description: 'Log level, which changes without a restart. Default: the chart''s `logLevel` or FOREBAY_LOG_LEVEL,
+                  or `info`.'
+                type: string
+                enum:
+                - debug
+                - info
+                - warning
+                - error
               source:
                 description: Where messages come from.
                 type: object

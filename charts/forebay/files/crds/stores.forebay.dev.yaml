@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:818b6837d9a02c5e3a0fd4e3ee7eecabe9cc8986b6c4ea8bdaadd5c3b212a487
+    forebay.dev/checksum: sha256:947b0d25f1b74c70662e55a747eecf4929cdc29e929941a7d324946301141e89
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1334,6 +1334,15 @@ spec:
                     message: expected a lower-case DNS name that has no wildcard and does not end in .forebay, .svc or .invalid
                 maxItems: 32
                 x-kubernetes-list-type: atomic
+              logLevel:
+                description: 'Log level, which changes without a restart. Default: the chart''s `logLevel` or FOREBAY_LOG_LEVEL,
+                  or `info`.'
+                type: string
+                enum:
+                - debug
+                - info
+                - warning
+                - error
               listeners:
                 description: Network listeners.
                 type: object

@@ -3,7 +3,7 @@
 from enum import StrEnum
 from functools import partial
 from ipaddress import ip_network
-from typing import Annotated, ClassVar, Self
+from typing import Annotated, ClassVar, Literal, Self
 
 from annotated_types import MaxLen, MinLen
 from pydantic import model_validator
@@ -281,6 +281,8 @@ class ServiceSpec(Model):
     """
     server_names: Annotated[Items[ServerName], MaxLen(32)] | None = None
     """Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's name."""
+    log_level: Literal["debug", "info", "warning", "error"] | None = None
+    """Log level, which changes without a restart. Default: the chart's `logLevel` or FOREBAY_LOG_LEVEL, or `info`."""
 
     @property
     def exported_clients(self) -> dict[str, str]:

@@ -16,6 +16,7 @@ from forebay.runtime.config.changes import Plan
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.narrowing import revoking
 from forebay.runtime.config.revisions import ResourceResult, Revisions
+from forebay.runtime.monitoring.logs import log_debug
 from forebay.runtime.service import ResourceService
 
 Apply = Callable[[ConfigDocument], Awaitable[Sequence[ResourceResult]]]
@@ -105,6 +106,8 @@ class Configuration:
         warned = {(result.identity, result.warnings) for result in self.revisions.results if result.warnings}
         self.revisions.applied(document.revision, results)
         for result in results:
+            if result.applied:
+                log_debug("resource applied", kind=result.kind, name=result.name, generation=result.generation)
             if result.warnings and (result.identity, result.warnings) not in warned:
                 log.warning("resource has warnings", resource=f"{result.kind} {result.name}", problems=result.warnings)
         refused = {f"{result.kind} {result.name}": result.violations for result in results if not result.applied}

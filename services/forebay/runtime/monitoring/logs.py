@@ -4,7 +4,7 @@ import logging
 import os
 import re
 import sys
-from collections.abc import Mapping, MutableMapping
+from collections.abc import Hashable, Mapping, MutableMapping
 from typing import Any, Literal, TextIO, get_args
 
 import structlog
@@ -36,6 +36,45 @@ SECRET_KEYS = frozenset(
 )
 USER_INFO = re.compile(r"(?<=://)[^/@\s:]*:[^/@\s]*(?=@)")
 
+log = structlog.stdlib.get_logger("forebay")
+
+
+class ProcessLevel:
+    """The log level of this process: the most detailed one that its services state, or else the default."""
+
+    def __init__(self) -> None:
+        self._default = logging.INFO
+        self._stated: dict[Hashable, int] = {}
+
+    def reset(self, default: int) -> None:
+        """Use `default` until a service states a level."""
+        self._default, self._stated = default, {}
+        self._apply()
+
+    def state(self, service: Hashable, level: Level | None) -> None:
+        """Record the level that a service's resource states, or that it states none."""
+        if level:
+            self._stated[service] = logging.getLevelNamesMapping()[level.upper()]
+        elif self._stated.pop(service, None) is None:
+            return
+        self._apply()
+
+    def _apply(self) -> None:
+        level = min(self._stated.values(), default=self._default)
+        # The debug entries of libraries contain whole requests, such as the Secrets that the operator reads.
+        logging.getLogger().setLevel(max(level, logging.INFO))
+        for logger in OWN_LOGGERS:
+            logger.setLevel(level if level < logging.INFO else logging.NOTSET)
+
+
+process_level = ProcessLevel()
+
+
+def log_debug(event: str, /, **fields: object) -> None:
+    """Log at the level debug. At other levels, this returns before structlog does any work."""
+    if OWN_LOGGERS[0].isEnabledFor(logging.DEBUG):
+        log.debug(event, **fields)
+
 
 def configure_logs(default: Level = "info", form: Form = "auto", stream: TextIO | None = None) -> None:
     """Send all logs of the process, including those of libraries, to `stream` (default: standard error).
@@ -52,12 +91,8 @@ def configure_logs(default: Level = "info", form: Form = "auto", stream: TextIO 
             processors=output_processors(console), foreign_pre_chain=shared_processors()
         )
     )
-    root = logging.getLogger()
-    root.handlers[:] = [handler]
-    # The debug entries of libraries contain whole requests, such as the Secrets that the operator reads.
-    root.setLevel(max(level, logging.INFO))
-    for logger in OWN_LOGGERS:
-        logger.setLevel(level if level < logging.INFO else logging.NOTSET)
+    logging.getLogger().handlers[:] = [handler]
+    process_level.reset(level)
     structlog.configure(
         processors=[
             structlog.stdlib.filter_by_level,

@@ -6,6 +6,8 @@ from typing import NamedTuple
 
 import structlog
 
+from forebay.runtime.monitoring.logs import log_debug
+
 log = structlog.stdlib.get_logger(__name__)
 
 
@@ -26,7 +28,7 @@ MAX_SUBJECTS = 100
 
 
 class ThrottledLog:
-    """Logs a recurring warning with a rate limit. Occurrences beyond the limit are only counted."""
+    """Logs a recurring warning with a rate limit. Occurrences beyond the limit are counted, and logged at debug."""
 
     def __init__(self, event: str, now: Callable[[], float] = time.monotonic, rate: LogRate = SUMMARY) -> None:
         self._event = event
@@ -47,6 +49,7 @@ class ThrottledLog:
             if not self._suppressed:
                 self._summary_at = self._interval_end
             self._suppressed += 1
+            log_debug(self._event, **fields)
             return False
         self._logged += 1
         log.warning(self._event, **fields)

@@ -9,6 +9,7 @@ from typing import Any
 
 from forebay.common.network.address import Address
 from forebay.runtime.grpc.connections import descriptor_limit
+from forebay.runtime.monitoring.logs import log_debug
 from forebay.runtime.network.dual_stack import EVERYWHERE
 from forebay.runtime.tasks import finished
 
@@ -148,6 +149,7 @@ class Acceptor:
                 return
             # The kernel assigns the lowest free number, so at least this many files are open.
             if accepted.fileno() < limit:
+                log_debug("connection accepted", peer=peer)
                 self._serve(accepted, peer)
             else:
                 self.refuse(accepted, peer, f"{limit} files and connections are open: {_REMEDY}")

@@ -24,6 +24,7 @@ from forebay.msgstore import MessageStoreError
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.flag import Flag
 from forebay.runtime.grpc.response_size import BATCH_BYTES, receive_limit
+from forebay.runtime.monitoring.logs import log_debug
 from forebay.runtime.tasks import Supervisor, in_thread
 from forebay.store.backing import queue_directory
 from forebay.store.backing.arrivals import Arrivals
@@ -371,6 +372,7 @@ class QueueProcess:
                 live.dispatcher.attach_worker(consumer, worker, live.claim.get_incarnation())
             live.use()
             live.core.wake()
+        log_debug("consumer attached", queue=self.spec.name, consumer=consumer.name, peer=consumer.peer)
 
     def want(self, consumer: Consumer) -> None:
         """Tell the queue that a consumer is ready for its next batch of messages.
@@ -422,6 +424,7 @@ class QueueProcess:
         with self.running() as live:
             live.dispatcher.leave(consumer, last_seen)
             live.use()
+        log_debug("consumer left", queue=self.spec.name, consumer=consumer.name, peer=consumer.peer)
 
     def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int, *, with_expiry: bool = False) -> bytes:
         """Return a serialized Consume response with these messages, whose delivery numbers start at `first`."""

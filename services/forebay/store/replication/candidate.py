@@ -9,6 +9,7 @@ import structlog
 
 from forebay.common.errors import FailedPreconditionError, LeaseError, UnavailableError
 from forebay.pb.store.v1 import mirror_pb2 as pb
+from forebay.runtime.monitoring.logs import log_debug
 from forebay.store.replication import election
 from forebay.store.replication.cluster import Cluster
 from forebay.store.replication.election import Decision
@@ -100,6 +101,8 @@ class Candidate:
                 return False
             replicas = await self._survey(self._known_pods())
             decision = self._decide(replicas)
+            answered = [replica.name for replica in replicas]
+            log_debug("election evaluated", replicas=answered, eligible=decision.eligible, problem=decision.problem)
             self._report(decision.problem)
             return decision.eligible[:1] == (self._cluster.name,) and await self._take_over(decision, replicas)
         except LeaseError as error:
@@ -158,6 +161,7 @@ class Candidate:
         """
         name, before = self._cluster.name, self._lease.record
         epoch = 1 + max(before.epoch, *(replica.state.epoch for replica in replicas))
+        log_debug("standing for election", epoch=epoch, forced=forced)
         # Under the new epoch, the members of an outdated Lease would look current.
         evidence = before if decision.by_lease else LeaseState(mirrored=before.mirrored)
         if not await self._lease.write(evidence._replace(holder=name, epoch=epoch)):
@@ -176,6 +180,7 @@ class Candidate:
                 record = self._lease.record
                 log.info("elected primary", epoch=epoch, cluster=record.cluster, members=record.members)
             else:
+                log_debug("election abandoned", epoch=epoch)
                 await self._lease.write(self._lease.record._replace(holder=""))
         finally:
             self._mirror.accepting = not self.won

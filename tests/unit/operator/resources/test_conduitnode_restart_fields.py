@@ -72,6 +72,7 @@ CHANGES = {
     "clients": ["robot"],
     "clientNamespaces": {"robot": "shop"},
     "serverNames": ["press.example.com"],
+    "logLevel": "debug",
     "image": "own:2",
     "pod": {"labels": {"team": "plant"}},
     "service": {"type": "NodePort"},
