@@ -21,6 +21,11 @@ CAUSES = (
         "connection refused: check the address, and that the service is running",
     ),
     (
+        r"last error.*(connect\(\) timed out|Connection timed out|tcp handshaker shutdown)",
+        "CONNECTION_TIMED_OUT",
+        "nothing answers: check that the service is running, and that no NetworkPolicy or firewall drops this client",
+    ),
+    (
         r"WRONG_VERSION_NUMBER",
         "TLS_NOT_OFFERED",
         "the service does not use TLS: connect without a certificate directory",

@@ -77,3 +77,12 @@ def test_port_of_another_protocol_is_explained(port, details, cause, explanation
     error = explain(failed(f"last error: {details}"), open_channel(f"store:{port}"))
     assert explanation in str(error)
     assert error.facts["cause"] == cause
+
+
+@pytest.mark.parametrize(
+    "details", ["Failed to connect to remote host: connect() timed out", "tcp handshaker shutdown"]
+)
+def test_dropped_connection_attempt_points_to_network_policies(details):
+    error = explain(failed(f"last error: UNKNOWN: ipv4:127.0.0.1:7672: {details}"), open_channel("store:7672"))
+    assert "NetworkPolicy" in str(error)
+    assert error.facts["cause"] == "CONNECTION_TIMED_OUT"

@@ -16,6 +16,7 @@ from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import Resource
 from forebay.cli.options import Output
 from forebay.cli.output import print_json, print_listing
+from forebay.cli.terminal import echo
 from forebay.hosting.service_methods import allowed_methods, client_methods
 
 KINDS = (*SERVICES, "Compaction", "ScheduledBackup", "StoreUser")
@@ -45,6 +46,10 @@ def show_callers(kubectl: Kubectl, reference: str, output: Output) -> None:
         print_json([caller._asdict() for caller in found])
     else:
         print_listing(("caller", "source", "may call"), [(row.name, row.source, row.access) for row in found])
+        policies = f"kubectl describe networkpolicy -n {service.metadata.namespace}"
+        echo(
+            f"A caller that no NetworkPolicy admits gets timeouts. To see who is admitted, run `{policies}`.", err=True
+        )
 
 
 def callers(service: Service, resources: Sequence[Resource]) -> list[Caller]:

@@ -26,7 +26,7 @@ from forebay.common.errors import DeadlineExceededError
 from forebay.common.grpc.process_checks import check_native_threads, check_not_forked
 
 DEFAULT_TIMEOUT = 30.0
-TIMEOUT_REMEDY = "check that the service is running, or raise the client's timeout"
+TIMEOUT_REMEDY = "check that the service is running and no NetworkPolicy blocks it, or raise the client's timeout"
 PAGE_ITEMS = 100
 SIGNAL_POLL_SECONDS = 0.5
 """Interval in seconds at which a blocked main thread wakes up, so that signal handlers can run.

@@ -3,6 +3,7 @@
 Queue and exchange names include their virtual host.
 """
 
+import re
 import secrets
 from collections.abc import Callable, Iterable
 from dataclasses import replace
@@ -61,10 +62,16 @@ class Session:
     def check(self, permission: Permission, kind: str, name: str) -> None:
         """Raise `PermissionDeniedError` unless the client has a permission."""
         if self.principal.restricted and not self.principal.may(permission, _permission_name(name)):
-            raise self._denied(permission, describe(kind, _permission_name(name)))
+            local = split(_permission_name(name))[1]
+            remedy = f"add ^{re.escape(local)}$ to the StoreUser's permissions[].{permission}"
+            # A grant cannot name a built-in exchange, and restricts amq.topic only by its routing keys.
+            grant = "" if local == "amq.topic" else "'*' in names" if local.startswith("amq.") else "it"
+            raise self._denied(permission, describe(kind, _permission_name(name)), remedy, grant)
 
-    def _denied(self, permission: Permission, subject: str) -> PermissionDeniedError:
-        remedy = "grant it in the StoreUser and, for another namespace, in the Store's spec.grants"
+    def _denied(self, permission: Permission, subject: str, remedy: str, grant: str = "") -> PermissionDeniedError:
+        """Return the error for a missing permission. `grant` is what the grant of another namespace must list."""
+        if grant and self.principal.team:
+            remedy += f"; the Store's spec.grants for {self.principal.team} must list {grant}"
         problem = f"user '{self.principal.name}' has no {permission} access to {subject}: {remedy}"
         return PermissionDeniedError(problem, reason="ACCESS_DENIED")
 
@@ -74,12 +81,15 @@ class Session:
         Only keys for topic exchanges are checked.
         """
         if exchange.type == "topic" and not self.principal.may_use_topic(permission, exchange.name, key):
-            raise self._denied(permission, f"the topic '{key:.255}' of {describe('exchange', exchange.name)}")
+            field = "mqtt" if self.principal.has_filters(exchange.name) else f"topics[].{permission}"
+            subject = f"the topic '{key:.255}' of {describe('exchange', exchange.name)}"
+            raise self._denied(permission, subject, f"allow it in the StoreUser's permissions[].{field}", "it")
 
     def _check_forwarding(self, exchange: str) -> None:
         """Raise `PermissionDeniedError` if forwarding to an exchange would bypass the client's topic permissions."""
         if not self.principal.may_forward_to(exchange):
-            raise self._denied(WRITE, f"all topics of {describe('exchange', exchange)}")
+            remedy = "remove that exchange's restrictions from the StoreUser's permissions[].topics and mqtt"
+            raise self._denied(WRITE, f"all topics of {describe('exchange', exchange)}", remedy, "'*' in names")
 
     def check_publish(self, exchange: str, key: str) -> ExchangeSpec:
         """Return an exchange, if the client may publish to it with a routing key."""
@@ -147,7 +157,8 @@ class Session:
         """
         queue = self.queue(name)
         if queue.claiming_user not in (None, self.principal.name) and not self.principal.may(CONFIGURE, name):
-            raise self._denied(CONFIGURE, f"{describe('queue', name)}, which another user has claimed")
+            subject = f"{describe('queue', name)}, which another user has claimed"
+            raise self._denied(CONFIGURE, subject, "match it in the StoreUser's permissions[].configure", "it")
         return queue
 
     def forwarding_source(self, name: str) -> Queue:

@@ -1,5 +1,6 @@
 """The permissions that each RPC needs from a StoreUser, and what listings show it."""
 
+import re
 from contextlib import aclosing
 
 import pytest
@@ -314,3 +315,14 @@ async def test_claim_is_released_when_its_user_loses_access(store, change, owner
     apply_change()
     async with store.running(valid=change != "invalid"):
         assert await claimed_by() == owner
+
+
+async def test_denied_publish_names_the_permission_that_allows_it(store):
+    store.user("reader", EVERYTHING | {"write": ""})
+    async with store.running():
+        with pytest.raises(PermissionDeniedError) as denial:
+            store.session("reader").check_publish("amq.topic", "jobs")
+    pattern, field = re.search(r"add (\S+) to the StoreUser's permissions\[\]\.(\w+)$", str(denial.value)).groups()
+    store.user("reader", EVERYTHING | {field: pattern})
+    async with store.running():
+        assert store.session("reader").check_publish("amq.topic", "jobs").name == "amq.topic"
