@@ -49,6 +49,10 @@ def forwarder_status(
         "Disabled": forwarder_disabled(find_condition(before, "Disabled"), found),
         "Suspended": forwarder_suspended(found, bool(reachable_pods(views))),
     }
+    name = forwarder["metadata"]["name"]
+    problems = [entry for view in reachable_pods(views) for entry in view.degradations_of("Forwarder", name)]
+    if problems and TRUE not in (states["Disabled"].status, states["Suspended"].status):
+        states["Degraded"] = ConditionState(TRUE, problems[0].reason, problems[0].message)
     return build_status(forwarder, states, now) | forwarder_summary(forwarder, found)
 
 

@@ -140,16 +140,19 @@ def degradations(tracker: Tracker) -> list[Degradation]:
         )
         for state in tracker.disabled()
     ]
-    found += [
-        Degradation(
-            "ForwarderUnavailable",
-            f"the tracker is failing ({state.reason}) and misses new announces; forwarding resumes when it recovers",
-            "Forwarder",
-            state.name,
-        )
-        for state in tracker.dispatcher.forwarders.all()
-        if state.breaker.is_open and not state.disabled
-    ]
+    for state in tracker.dispatcher.forwarders.all():
+        if state.disabled:
+            continue
+        if state.breaker.is_open:
+            problem = (
+                f"the forwarder is suspended ({state.reason}), and misses new announces until its tracker recovers"
+            )
+        elif error := state.unresolved_error:
+            problem = f"no announce has succeeded since the last error ({error.reason})"
+        else:
+            continue
+        remedy = "check the tracker and spec.url"
+        found.append(Degradation("ForwarderUnavailable", f"{problem}: {remedy}", "Forwarder", state.name))
     found += [
         Degradation("NotListening", f"{problem} (retrying automatically)")
         for problem in tracker.listeners.problems.values()

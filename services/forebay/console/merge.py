@@ -76,7 +76,8 @@ def _update_health(item: Item) -> None:
         return
     worst = min((found.health for found in item.problems), key=severity, default=item.health)
     if severity(worst) < severity(item.health):
-        if item.health is not Health.UNKNOWN or item.state == "unknown":
+        # A state such as "suspended" or "stalled" is the service's own word for the problem.
+        if item.health in (Health.OK, Health.IDLE) or item.state == "unknown":
             item.state = "failing" if worst is Health.FAILED else DEGRADED
         item.health = worst
 

@@ -41,7 +41,6 @@ REMEDIES = {
     "DeadLettersSetAside": "Replay them, repair their target and run `forebay store resend`, or purge them.",
     "DestinationFailing": "Check the destination. The shovel retries by itself.",
     "DetachedDataExpired": "Restore a backup if you need these messages.",
-    "ForwarderUnavailable": "Check the tracker and spec.url.",
     "LinkDown": "Check that the other router is running, and spec.addresses of the RouterLink.",
     "MessagesDeadLettered": "Fix the cause, then replay them from the queue at spec.deadLetter.address.",
     "MirrorsMissing": "Check the pods of these mirrors. Do not delete the primary's pod until they are in sync.",

@@ -208,13 +208,16 @@ async def test_every_view_shows_a_failing_peer_once_until_it_works(tmp_path, sce
         await all_views_show(server, 0)
 
 
-async def test_a_peer_that_is_paused_on_purpose_is_no_problem(tmp_path):
+async def test_a_peer_that_is_paused_on_purpose_is_no_problem_until_it_is_resumed(tmp_path):
     async with AsyncExitStack() as stack:
         outfeed, _ = await outfeed_peer(stack, tmp_path, "port")
         await eventually(outfeed.degradations)
         outfeed.children["west"]["pause"] = True
         await outfeed.applied()
         await all_views_show(outfeed, 0)
+        outfeed.children["west"]["pause"] = False
+        await outfeed.applied()
+        assert [each.reason for each in await outfeed.degradations()] == ["NotReached"]
 
 
 async def test_status_names_a_thread_that_holds_up_its_senders(tmp_path):

@@ -6,7 +6,7 @@ from enum import StrEnum
 from itertools import count
 from typing import NamedTuple
 
-from forebay.announcer.forwarding.circuit_breaker import CircuitBreaker, is_tracker_fault
+from forebay.announcer.forwarding.circuit_breaker import RECENT_SUCCESS, CircuitBreaker, is_tracker_fault
 from forebay.announcer.forwarding.failure_policy import FailureAction, FailureDecision
 from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 from forebay.announcer.forwarding.isolation import Isolation, RequestTimer
@@ -18,6 +18,7 @@ NO_SLOT = -1
 
 A tracker gets its slot when it is first configured without being paused.
 """
+_REFUSALS = FailureCause.FAILURE_REASON, FailureCause.RETRY_NEVER
 _WEIGHT = 0.02
 """Weight of a new response time in the moving average."""
 
@@ -173,6 +174,20 @@ class ForwarderState:
         self.timer = RequestTimer(pace_changed)
         self.times = ResponseTimes()
         self._changed = changed
+        self._answers_when_blocked = 0
+
+    @property
+    def unresolved_error(self) -> LastError | None:
+        """The last error of a tracker that has not proved that it works.
+
+        It has had no success since it was added or last blocked, or none for two announce intervals before that error.
+        """
+        error, times = self.last_error, self.times
+        if error is None or not (error.cause in _REFUSALS or is_tracker_fault(error.cause, math.inf)):
+            return None
+        if times.last_answer is None or times.samples == self._answers_when_blocked:
+            return error
+        return error if error.at - times.last_answer > max(RECENT_SUCCESS, 2 * (times.last_interval or 0)) else None
 
     @property
     def disabled(self) -> bool:
@@ -236,12 +251,14 @@ class ForwarderState:
         """Block the forwarder until `enable` is called. If it is already disabled, the first reason is kept."""
         if not self.disabled:
             self.blocked_until, self.cause, self.reason = math.inf, cause, reason
+            self._answers_when_blocked = self.times.samples
             self._changed()
 
     def suspend(self, until: float, cause: FailureCause, reason: str) -> None:
         """Block the forwarder until `until`, unless it is already blocked for longer."""
         if until > self.blocked_until:
             self.blocked_until, self.cause, self.reason = until, cause, reason
+            self._answers_when_blocked = self.times.samples
             self._changed()
 
     def enable(self) -> None:

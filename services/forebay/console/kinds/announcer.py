@@ -83,7 +83,7 @@ async def swarms(call: Call) -> Table:
 async def enable(call: Call) -> str:
     """Enable a disabled or suspended forwarder."""
     await call.session.client(AnnouncerClient).enable(call.item.ref.name)
-    return "The forwarder is enabled."
+    return "The forwarder is enabled. The next announce shows whether its tracker works."
 
 
 ANNOUNCER = Kind(

@@ -201,8 +201,8 @@ class ConnectionPool:
         return None if self.is_up else self._cause
 
     def lasting_failure(self, seconds: float) -> CloseReason | None:
-        """Return the latest failure if the peer has not worked for at least `seconds`."""
-        since = self._failing_since
+        """Return the latest failure if the peer has not worked for at least `seconds`, and is not paused."""
+        since = None if self.held else self._failing_since
         return self._failure if since is not None and self._clock.monotonic() - since >= seconds else None
 
     @property
@@ -282,7 +282,6 @@ class ConnectionPool:
     def hold(self, reason: str, grace: float) -> None:
         """Pause the peer: close all connections within `grace` seconds, and open none until `release`."""
         self.held = reason
-        self._failing_since = None
         for pooled in list(self._connections):
             pooled.connection.close(reason, grace)
 

@@ -143,7 +143,7 @@ async def test_disabled_forwarder_reports_its_reason_and_can_be_enabled_by_rpc(s
         assert (degradation.reason, degradation.kind, degradation.name) == ("ForwarderDisabled", "Forwarder", "one")
         enabled = await client.enable("one")
         assert enabled.condition == pb.FORWARDER_CONDITION_ENABLED
-        assert await server.degradations() == []
+        assert [each.name for each in await server.degradations()] == ["one"], "no announce has succeeded yet"
 
 
 async def disabled(client, name):

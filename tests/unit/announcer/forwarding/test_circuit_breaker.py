@@ -7,7 +7,7 @@ from structlog.testing import capture_logs
 
 from forebay.announcer.forwarding.circuit_breaker import RECENT_SUCCESS
 from forebay.announcer.forwarding.forwarder_log import ForwarderLog
-from forebay.announcer.forwarding.forwarders import ForwarderCondition
+from forebay.announcer.forwarding.forwarders import ForwarderCondition, ForwarderState, LastError
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.outcome import FailureCause
 from forebay.announcer.service import degradations
@@ -161,6 +161,28 @@ async def test_an_unavailable_tracker_is_a_degradation(make_tracker):
     tracker.dispatcher.finish_job(tracker.dispatcher.take(1000.0).job, REFUSED, 1000.0)
     (found,) = degradations(tracker)
     assert (found.reason, found.name) == ("ForwarderUnavailable", "west")
+
+
+@pytest.mark.parametrize("outcome", [REFUSED, failure(FailureCause.FAILURE_REASON, reason="unknown passkey")])
+async def test_enabled_tracker_is_degraded_until_an_announce_succeeds(make_tracker, outcome):
+    tracker = make_tracker(spec("west"))
+    tracker.dispatcher.handle_announce(announce(), lambda _: True, 1000.0)
+    tracker.dispatcher.finish_job(tracker.dispatcher.take(1000.0).job, outcome, 1000.0)
+    state = tracker.dispatcher.forwarders.get("west")
+    state.enable()
+    (found,) = degradations(tracker)
+    assert outcome.reason in found.message
+    state.times.add(0.1, 1800, 1001.0)
+    assert not degradations(tracker)
+
+
+def test_one_refused_torrent_does_not_degrade_a_working_tracker():
+    state = ForwarderState(spec("west"), 0, lambda: None)
+    state.times.add(0.1, 1800, 0.0)
+    state.last_error = LastError(FailureCause.FAILURE_REASON, "unregistered torrent", 3000.0)
+    assert state.unresolved_error is None
+    state.last_error = state.last_error._replace(at=4000.0)
+    assert state.unresolved_error
 
 
 def test_an_outage_of_the_only_forwarder_discards_no_waiting_job():

@@ -4,6 +4,7 @@ import pytest
 
 from forebay.api.v1alpha1.status import AnnouncerStatus, ForwarderStatus
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
+from forebay.pb.config.v1.config_pb2 import Degradation
 from forebay_operator.conditions import ResourceIssue, Workload, announcer_status, forwarder_status, transition_events
 from forebay_operator.conditions.forwarder import forwarder_suspended
 from support.common.manifests import announcer, forwarder
@@ -92,6 +93,13 @@ def test_suspended_forwarder_reports_the_cause_but_not_the_remaining_time():
     assert status["state"] == "Suspended"
     later = forwarder_report(WEST, SUSPENDED, cause="TOO_MANY_REQUESTS", reason="it answered 429", suspended_for=1)
     assert forwarder_status(with_status(WEST, status), [applied_view(later)], LATER) == status
+
+
+def test_forwarder_whose_announces_are_refused_is_degraded():
+    problem = Degradation(reason="ForwarderUnavailable", message="unknown passkey", kind="Forwarder", name="west")
+    answer = view(result(EAST), result(WEST), forwarders=[BUSY, forwarder_report(WEST)], degradations=[problem])
+    assert status_and_reason(forwarder_status(WEST, [answer], NOW), "Degraded") == ("True", "ForwarderUnavailable")
+    assert "Degraded" not in [each["type"] for each in forwarder_status(EAST, [answer], NOW)["conditions"]]
 
 
 def test_paused_forwarder_is_neither_disabled_nor_suspended():
