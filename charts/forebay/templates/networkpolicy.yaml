@@ -31,6 +31,9 @@ spec:
             matchLabels:
               kubernetes.io/metadata.name: monitoring
       {{- end }}
+    {{- with .Values.networkPolicy.extraIngress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   {{- else }}
   policyTypes: [Egress]
   {{- end }}
@@ -39,4 +42,26 @@ spec:
     {{- include "forebay.egress.dns" . | nindent 4 }}
     {{- include "forebay.egress.apiServer" . | nindent 4 }}
     {{- include "forebay.egress.managedPods" . | nindent 4 }}
+    {{- with .Values.networkPolicy.extraOperatorEgress }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+{{- end }}
+{{- with $rules := .Values.networkPolicy.extraIngress }}
+{{- range $namespace := (include "forebay.liveNamespaces" $ | fromJson).names }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "forebay.fullname" $ }}-ingress
+  namespace: {{ $namespace }}
+  labels:
+    {{- include "forebay.labels" $ | nindent 4 }}
+spec:
+  policyTypes: [Ingress]
+  podSelector:
+    matchLabels:
+      {{- include "forebay.managedLabels" $ | nindent 6 }}
+  ingress:
+    {{- toYaml $rules | nindent 4 }}
+{{- end }}
 {{- end }}

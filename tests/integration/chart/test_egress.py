@@ -65,3 +65,15 @@ def test_operator_gets_egress_to_the_given_api_server_without_its_ingress_policy
     assert api_server["to"] == [{"ipBlock": {"cidr": "2001:db8::/64"}}]
     assert api_server in specs["it-forebay"]["egress"]
     assert specs["it-forebay"]["policyTypes"] == ["Egress"]
+
+
+def test_rules_for_a_mesh_are_added_only_on_request(policies):
+    tunnel, control = {"ports": [{"port": 15008}]}, {"ports": [{"port": 15012}]}
+    values = {"namespaces": ["news"], "networkPolicy": {"extraIngress": [tunnel], "extraOperatorEgress": [control]}}
+    found = {each["metadata"]["namespace"] == "news": each["spec"] for each in of_kind(render(values), "NetworkPolicy")}
+    services, operator = found[True], found[False]
+    assert services["ingress"] == [tunnel]
+    assert (operator["ingress"][-1], operator["egress"][-1]) == (tunnel, control)
+    pods = pod_templates(all_objects()).values()
+    assert all(selects(services["podSelector"], pod["metadata"]["labels"]) for pod in pods)
+    assert not [each for each in policies if each["metadata"]["name"].endswith("-ingress")]
