@@ -12,6 +12,8 @@ from forebay_operator.settings import Settings
 
 SUBMIT = "/opt/spark/bin/spark-submit"
 MIN_OVERHEAD = 384 * MEBIBYTE
+LOOPBACK = {"spark.driver.bindAddress": "127.0.0.1", "spark.driver.host": "127.0.0.1"}
+"""Keeps Spark's unauthenticated ports inside the pod, which holds keys. Local mode needs no others."""
 
 
 def spark_job(run: SparkRun, settings: Settings) -> Body:
@@ -36,7 +38,7 @@ def spark_job(run: SparkRun, settings: Settings) -> Body:
 def command(run: SparkRun) -> list[str]:
     """Return the spark-submit command line."""
     spec = run.compaction.spec
-    configuration = run.configuration({"spark.local.dir": LOCAL})
+    configuration = run.configuration({**LOOPBACK, "spark.local.dir": LOCAL})
     options = [word for name, value in configuration.items() for word in ("--conf", f"{name}={value}")]
     local = [
         "--master",

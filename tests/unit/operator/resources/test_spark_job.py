@@ -23,6 +23,11 @@ def test_spark_conf_is_passed_to_spark_submit_and_overrides_defaults():
     assert "spark.local.dir=/var/data" not in command
 
 
+def test_spark_listens_only_on_loopback():
+    command = container([build_job()], "Job")["command"]
+    assert {"spark.driver.bindAddress=127.0.0.1", "spark.driver.host=127.0.0.1"} <= set(command)
+
+
 def test_spark_job_has_no_api_server_credentials():
     spec = pod_spec([build_job()], "Job")
     assert spec["automountServiceAccountToken"] is False

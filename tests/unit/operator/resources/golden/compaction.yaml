@@ -225,6 +225,10 @@ spec:
         - --conf
         - spark.ui.enabled=false
         - --conf
+        - spark.driver.bindAddress=127.0.0.1
+        - --conf
+        - spark.driver.host=127.0.0.1
+        - --conf
         - spark.local.dir=/var/data
         - local:///opt/forebay/jobs.py
         - compact-outcomes
