@@ -215,6 +215,7 @@ async def test_focused_link_closes_its_own_connection_after_a_row_has_gone(page,
         await consumers[connected.index(peers[0])].close()
         await expect(rows).to_have_count(2)
         await page.keyboard.press("Enter")
+        await expect(page.locator("h1")).to_have_text("Close connection")
         await expect(page.locator("main dl")).to_contain_text(peers[1])
 
 
