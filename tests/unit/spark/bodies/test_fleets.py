@@ -16,6 +16,7 @@ from forebay_spark.bodies.proposal import name_columns, propose_schema
 from forebay_spark.bodies.topics import propose_levels
 from forebay_spark.runtime.result import MAX_RESULT_BYTES
 from support.common.environment import CHECKOUT
+from support.spark.protobuf_orders import order_type
 
 NOON = datetime(2026, 3, 1, 12, tzinfo=UTC)
 SECONDS = int(NOON.timestamp())
@@ -138,6 +139,14 @@ def test_new_column_can_allow_nan_later():
     others = "device STRING FROM $topic[1:], `湿度` DOUBLE FROM h OR humidity ALLOW NAN"
     assert columns_of(recorded("0.13.0"), "t DOUBLE") == f"t DOUBLE, {others}"
     assert columns_of(recorded("0.13.0"), "t DOUBLE ALLOW NAN") == f"t DOUBLE ALLOW NAN, {others}"
+
+
+@pytest.mark.slow
+def test_protobuf_schema_with_a_topic_is_the_same_after_a_restart():
+    message = order_type('syntax = "proto3"; package shop; message Order { double t = 1; }')
+    given = BodySchema(parse_schema("t DOUBLE ALLOW NAN, device STRING FROM $topic[1]"), message=message)
+    stored = SchemaHistory.from_properties(SchemaHistory().revised(given, ["q"], [], may_revert=False).properties())
+    assert stored.revised(given, ["q"], ["q"], may_revert=False) == stored
 
 
 @pytest.mark.parametrize(
