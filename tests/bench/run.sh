@@ -37,6 +37,7 @@ measure_published() {
   measure commands
   measure spark --sizes 150000
   measure archive_rate
+  measure table_rival 1000000
   measure replay_rate
   measure failover
   measure queues --rows memory
