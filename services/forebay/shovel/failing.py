@@ -25,6 +25,8 @@ class FailingMessages:
 
         The success of a retry does not count, because it shows that the handler's exceptions are temporary.
         """
+        self.blocker: Envelope | None = None
+        """The message that keeps new ones from being tried, after many have passed it. Each of its failures counts."""
         self._has_succeeded = False
         self._failures: dict[int, int] = {}
         """The failures that count toward `MAX_FAILURES`, by the `id` of each message that has raised."""
@@ -66,7 +68,7 @@ class FailingMessages:
         key = id(envelope)
         self.handler_works &= key in self._failures
         self._has_succeeded = self.handler_works
-        self._failures[key] = self._failures.get(key, 0) + self.handler_works
+        self._failures[key] = self._failures.get(key, 0) + (self.handler_works or envelope is self.blocker)
         if self._failures[key] >= MAX_FAILURES:
             outcome.undeliverable.append((envelope, f"{problem}, repeatedly, while other messages succeeded"))
             return

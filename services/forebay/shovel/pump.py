@@ -242,14 +242,18 @@ class Pump:
     async def _move(self, source: Source, ahead: ReadAhead, confirmed: asyncio.Queue[Sequence[Envelope]]) -> None:
         failing = self._destination.failing
         while not (self._stopping.is_set() or self._finishing):
-            batch = await ahead.take(wait=not failing.waiting) if failing.has_room else []
+            # With a cumulative source, the messages that have passed a failing one stay in memory, unacknowledged.
+            passed = without(self._batch, failing.waiting)
+            is_blocked = len(passed) >= BATCH_MESSAGES or size_of(passed) > 2 * BATCH_BYTES
+            failing.blocker = self._batch[0] if is_blocked else None
+            batch = await ahead.take(wait=not failing.waiting) if failing.has_room and not is_blocked else []
             self._batch = [*self._batch, *batch]
             self._progress.hop_limited += len([sent for sent in batch if sent.hops >= self.max_hops])
             if batch := [*failing.take_due(), *batch]:
                 await self._move_batch(source, batch, confirmed)
             else:
                 await self._clock.sleep(RETRY_POLL_SECONDS)
-            del batch  # It may be large.
+            del batch, passed  # They may be large.
 
     async def _move_batch(
         self, source: Source, batch: Sequence[Envelope], confirmed: asyncio.Queue[Sequence[Envelope]]

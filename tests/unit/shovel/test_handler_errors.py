@@ -174,3 +174,26 @@ async def test_long_outage_does_not_draw_the_whole_backlog_into_memory(monkeypat
             scene.source.add(4)
         await asyncio.sleep(40)
         assert max(scene.handler.calls) == 7
+
+
+@pytest.mark.parametrize("failures", [1, 100], ids=["once", "always"])
+@on_virtual_time
+async def test_failing_message_does_not_block_a_subscription_whose_last_news_is_another_failure(monkeypatch, failures):
+    monkeypatch.setattr(pump, "BATCH_MESSAGES", 4)
+    async with shovel(cumulative=True) as scene:
+        scene.handler.raises = lambda number: number == 0 or (number == 7 and scene.handler.calls.count(7) <= failures)
+        scene.source.add(8)  # A real subscription also delivers no more, until the first is acknowledged.
+        await asyncio.sleep(60)
+        assert (scene.source.waiting, scene.dead.handled) == (set() if failures == 1 else {7}, [0])
+
+
+@on_virtual_time
+async def test_failing_message_does_not_keep_the_rest_of_a_subscription_in_memory(monkeypatch):
+    monkeypatch.setattr(pump, "BATCH_BYTES", 6)
+    async with shovel(cumulative=True) as scene:
+        scene.handler.raises = lambda number: number == 0
+        scene.source.add(50)
+        await asyncio.sleep(0.2)
+        assert 0 < len(scene.handler.handled) < 10
+        await asyncio.sleep(20)
+        assert (scene.source.waiting, scene.dead.handled, scene.handler.handled) == (set(), [0], list(range(1, 50)))
