@@ -10,7 +10,7 @@ from forebay.cli.errors import CliError, InputError
 from forebay.cli.kubectl.cluster import PLURALS, SERVICES, not_found, parse_kind
 from forebay.cli.kubectl.field_edits import Field, clear_field, set_field
 from forebay.cli.kubectl.kubectl import REQUEST_TIMEOUT, Kubectl
-from forebay.cli.kubectl.objects import INSTANCE, MANAGED, NAME, Object, Resource
+from forebay.cli.kubectl.objects import INSTANCE, MANAGED, NAME, TRUE, Object, Resource
 from forebay.cli.kubectl.purges import IN_USE, list_users
 from forebay.cli.terminal import echo
 from forebay.common.plurals import Count
@@ -71,7 +71,7 @@ def resume(kubectl: Kubectl, target: str) -> None:
     elif is_paused:
         clear_field(kubectl, resource, PAUSE_MESSAGES)
         echo(f"Removed spec.pause from {resource.title}.")
-        if _wait_for(kubectl, target, lambda found: _is_observed(found) and not _reports_pause(found)):
+        if _wait_for(kubectl, target, _is_resumed):
             echo("It is not paused any more.")
         else:
             _warn_unconfirmed(resource, "it may still be paused, for example by a policy")
@@ -90,7 +90,12 @@ def _is_stopped(kubectl: Kubectl, resource: Resource) -> bool:
 
 
 def _is_observed(resource: Resource) -> bool:
-    return bool(resource.status.get("observedGeneration") == resource.metadata["generation"])
+    return resource.observed == resource.generation
+
+
+def _is_resumed(resource: Resource) -> bool:
+    # The status also names no pause while the change is still on its way, or the service is down.
+    return _is_observed(resource) and resource.ready.status == TRUE and not _reports_pause(resource)
 
 
 def _reports_pause(resource: Resource) -> bool:

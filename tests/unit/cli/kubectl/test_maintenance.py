@@ -98,3 +98,12 @@ def test_resume_ends_both_pauses_but_only_starts_a_stopped_shovel(monkeypatch, k
     kubectl = cluster_with(monkeypatch, kind, is_annotated=True, is_paused=True, replicas=replicas)
     maintenance.resume(kubectl, f"{kind.lower()}/one")
     assert patched(kubectl) == fields
+
+
+@pytest.mark.parametrize(("status", "reason"), [("Unknown", "Applying"), ("False", "Refused"), ("True", "Applied")])
+def test_resume_is_confirmed_only_when_the_service_has_applied_it(monkeypatch, capsys, status, reason):
+    kubectl = cluster_with(monkeypatch, "StoreQueue", is_annotated=False, is_paused=True)
+    ready = {"type": "Ready", "status": status, "reason": reason, "message": ""}
+    kubectl.get()["status"] = {"observedGeneration": 1, "conditions": [ready]}
+    maintenance.resume(kubectl, "storequeue/one")
+    assert ("not paused any more" in capsys.readouterr().out) == (status == "True")
