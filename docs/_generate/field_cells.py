@@ -75,8 +75,8 @@ def bounds(field: FieldInfo) -> str:
 
 def choices(field: FieldInfo) -> list[str]:
     """Return the values of an enum field, or an empty list."""
-    if get_origin(field.annotation) is Literal:
-        return list(get_args(field.annotation))
+    if literal := next((part for part in type_parts(field.annotation) if get_origin(part) is Literal), None):
+        return list(get_args(literal))
     kinds = (part for part in type_parts(field.annotation) if isinstance(part, type) and issubclass(part, StrEnum))
     return [str(member) for member in next(kinds, ())]
 

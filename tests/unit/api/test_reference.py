@@ -35,6 +35,10 @@ def test_reference_row_has_description_unit_default_and_bounds():
     assert f"| `spec.window` | {meaning} | 1 to 10,000 commands | `400` |" in (PAGES / "peerfeed.md").read_text()
 
 
+def test_optional_literal_shows_its_values():
+    assert "| `debug` or `info` or `warning` or `error` |" in (PAGES / "shared.md").read_text()
+
+
 def test_object_that_repeats_an_earlier_one_keeps_only_the_rows_that_differ():
     page = (PAGES / "conduitnode.md").read_text()
     assert "Has the fields of `spec.conduits[]`, with the following additions or changes." in page
