@@ -98,6 +98,8 @@ async def test_password_holds_on_loopback_and_leaves_the_private_socket_to_comma
         assert (await forebay(*queues, f"grpc://app:boat-hook@{urls['gRPC']}/%2F")).status == 0
         top = await forebay("top", "--once", "-o", "json", FOREBAY_STORE=f"grpc://app:boat-hook@{urls['gRPC']}")
         assert ('"kind": "Store"' in top.out, "boat-hook" in top.out) == (True, False)
+        advice = (await forebay("status", "--address", urls["gRPC"], **login)).out
+        assert ("name that in FOREBAY_DATA" in advice, "password" in advice) == (True, False)
         assert (await forebay("status", "--data", directory / "data")).status == 0
         private = f"unix:{directory}/data/sockets/default.main"
         assert (await forebay(*queues, private)).status == 0

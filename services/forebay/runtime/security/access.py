@@ -14,6 +14,8 @@ if TYPE_CHECKING:  # clients import this module, and building the models takes h
 HEALTH = "grpc.health.v1.Health"
 REFLECTION = "grpc.reflection.v1alpha.ServerReflection"
 CONFIG = "forebay.config.v1.ConfigService"
+USER_SERVICES = ("forebay.store.v1.StoreService", REFLECTION)
+"""The only gRPC services that a StoreUser may call."""
 APPLY = f"{CONFIG}/Apply"
 OPERATOR_ONLY = (APPLY, f"{CONFIG}/Plan")
 """The gRPC methods that no access rule can allow: Apply and Plan of the configuration service.
@@ -94,6 +96,13 @@ class Authorizer:
         service = method.rpartition("/")[0]
         if service == HEALTH or self._is_trusted(caller):
             return
+        needs_login = not caller.secure and (self.requires_login or not self.trusts_loopback)
+        if needs_login and service not in USER_SERVICES:
+            problem = (
+                f"neither anonymous callers nor StoreUsers may call {method}: run the command on the Store's machine, "
+                "as the owner of its data directory, and name that in FOREBAY_DATA"
+            )
+            raise UnauthenticatedError(problem, reason="LOGIN_REQUIRED")
         if not (self.trusts_loopback or caller.secure):
             problem = (
                 "all callers must log in: give a user name and password, or send them as `authorization: Basic`. "

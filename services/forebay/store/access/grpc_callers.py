@@ -8,7 +8,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.handlers import Context
 from forebay.runtime.grpc.interceptor import CallGuard
 from forebay.runtime.grpc.socket_context import GrpcServerInfo
-from forebay.runtime.security.access import REFLECTION, USER_DOMAIN, Caller, without_series
+from forebay.runtime.security.access import USER_DOMAIN, USER_SERVICES, Caller, without_series
 from forebay.runtime.security.peer_certificates import revoked_error
 from forebay.store.access.authenticator import Authenticator
 from forebay.store.access.principal import UNRESTRICTED, Principal
@@ -115,7 +115,7 @@ def check_user_method(user: str, method: str) -> None:
 
     They may call only gRPC reflection and the Store's own API, which enforces their permissions.
     """
-    if method.partition("/")[0] not in (SERVICE, REFLECTION):
+    if method.partition("/")[0] not in USER_SERVICES:
         problem = f"the StoreUser {user} may not call {method}: use a certificate that spec.access allows"
         raise PermissionDeniedError(problem, reason="ACCESS_DENIED", facts={"method": method})
 
