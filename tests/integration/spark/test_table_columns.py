@@ -1,5 +1,7 @@
 """Computed columns, event times, the preview and the backfill."""
 
+import json
+from base64 import b64decode
 from datetime import UTC, date, datetime, timedelta
 from hashlib import sha256
 from pathlib import Path
@@ -45,6 +47,14 @@ def test_computed_columns_are_written_once_and_a_failure_affects_only_its_value(
     assert table.rows("date")[0] == (date(2026, 3, 1),)
     assert "email" not in table.delta.to_pyarrow_dataset().schema.names
     assert table.backfill(spark=spark).values["filesRewritten"] == 0
+
+
+def test_expression_of_all_columns_sees_only_its_own_row(spark, table):
+    table.publish({"n": 1}, {"n": 2}, {"n": 3})
+    table.archive("--schema", "n INT, whole STRING AS to_json(struct(*))", spark=spark)
+    first, second, third = (json.loads(text) for (text,) in table.rows("whole"))
+    assert first.keys() == second.keys() == third.keys()
+    assert [(row["n"], json.loads(b64decode(row["body"]))) for row in (first, third)] == [(1, {"n": 1}), (3, {"n": 3})]
 
 
 @pytest.mark.parametrize(

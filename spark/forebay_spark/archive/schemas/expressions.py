@@ -1,7 +1,7 @@
 """Evaluates a table's computed columns and constraints in Spark SQL, between a task's read and write steps.
 
 Spark is slow at converting columns to its rows and back, so it gets only the columns that the SQL needs. The whole
-batch passes through it as one binary value, in the first of its rows.
+batch passes through it as one binary value. That value has an extra row, so that `struct(*)` cannot store it.
 """
 
 import math
@@ -217,9 +217,10 @@ def _read(
         sink = pa.BufferOutputStream()
         with pa.ipc.new_stream(sink, rows.schema) as writer:
             writer.write(rows)
-        whole = pa.concat_arrays([pa.array([sink.getvalue().to_pybytes()]), pa.nulls(len(rows) - 1, pa.binary())])
         body = rows["body"] if reads_body else pc.binary_slice(rows["body"], 0, 0)  # which still shows the nulls
-        yield conform(with_columns(rows, {"body": body, _BATCH: whole}), schema)
+        sent = conform(with_columns(rows, {"body": body}), schema)
+        yield conform(with_columns(sent[:1], {_BATCH: pa.array([sink.getvalue().to_pybytes()])}), schema)
+        yield sent
 
 
 def _rejoin(schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
@@ -228,7 +229,7 @@ def _rejoin(schema: pa.Schema, batches: Iterable[pa.RecordBatch]) -> Iterator[pa
     results: list[pa.RecordBatch] = []
     for batch in batches:
         packed += (pa.ipc.open_stream(data.as_buffer()).read_next_batch() for data in batch[_BATCH].drop_null())
-        results.append(batch.drop_columns(_BATCH))
+        results.append(batch.drop_columns(_BATCH).filter(batch[_BATCH].is_null()))
         while packed and sum(map(len, results)) >= len(packed[0]):
             rows, joined = packed.pop(0), pa.concat_batches(results)
             results = [joined[len(rows) :]]
