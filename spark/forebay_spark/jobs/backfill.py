@@ -7,7 +7,7 @@ is replaced only if one of its values has changed. A failed run can be repeated.
 
 import argparse
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 from datetime import date
 from functools import partial
@@ -70,7 +70,7 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
         queues = sorted(set(options.queue) or {*known, *(file.queue for file in table_files(table, root))} - {""})
         history = SchemaHistory.from_properties(table.metadata().configuration)
         if not options.queue:
-            _check_same_definition(history, queues, changes.schema.columns)
+            _check_same_definition(history, queues, history.interpreted(changes.schema, "").columns)
         if not options.revert:
             _check_current(history, queues, changes.schema)
         settings = changes.settings(table, queues, known)
@@ -84,7 +84,7 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
         destination.check_rules(settings.rules[group[0]])
     may_be_shared = len(known) > 1 and not options.queue
     runs = [
-        (_filling(settings.rules[group[0]], options, may_be_shared, revised.replaced_inputs(group[0])), group)
+        (_filling(settings.rules[group[0]], options, may_be_shared, revised, group[0]), group)
         for group in groups.values()
     ]
     for rules, _ in runs:
@@ -149,13 +149,13 @@ def _check_selection(rules: Iterable[TableRows], selected: Sequence[str]) -> Non
 
 
 def _filling(
-    rules: TableRows, options: argparse.Namespace, may_be_shared: bool, replaced_inputs: Mapping[str, frozenset[str]]
+    rules: TableRows, options: argparse.Namespace, may_be_shared: bool, history: SchemaHistory, queue: str
 ) -> TableRows:
     """Return the table's settings for converting messages to rows, adjusted for this backfill.
 
     Only the selected columns, and the columns from which they are computed, may then change.
     """
-    given = {column.name.lower() for column in options.schema or ()}
+    given = {column.name.lower() for column in history.interpreted(BodySchema(options.schema or ()), queue).columns}
     hidden = {column.name.lower() for column in rules.columns if column.hidden}
     filled = {name.lower() for name in options.column} or given or {column.name.lower() for column in rules.columns}
     inputs: set[str] = set()
@@ -163,7 +163,7 @@ def _filling(
         if column.name.lower() in filled | inputs:
             inputs |= names_in(column.expression)
     filled |= inputs & (given | hidden)
-    guarded = {name: fields for name, fields in replaced_inputs.items() if name.lower() in filled}
+    guarded = {name: fields for name, fields in history.replaced_inputs(queue).items() if name.lower() in filled}
     return replace(
         rules,
         preserved=frozenset(col.name for col in rules.columns if col.name.lower() not in filled | inputs),

@@ -242,6 +242,14 @@ def test_preview_of_a_table_without_bodies_says_so(table):
         run_job(None, "preview", "--input", table.path)
 
 
+def test_backfill_fills_a_column_that_has_underscores_in_place_of_letters(table):
+    table.publish({"n": 1, "Température": 20})
+    table.archive("--schema", "n INT")
+    table.archive("--schema", "Temp_rature INT FROM `Température`")  # what 0.12.0 stored for the schema below
+    table.backfill("--schema", "Température INT")
+    assert table.rows("Temp_rature") == [(20,)]
+
+
 def test_run_with_only_a_new_column_gives_no_warning(renamed, caplog):
     renamed.archive("--schema", "region STRING")
     assert "--revert" not in caplog.text
