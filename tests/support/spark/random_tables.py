@@ -43,7 +43,9 @@ COLUMNS = {
     "counts": ("MAP<STRING, INT>", [{}, {"a": 1}]),
     "place": ("STRUCT<city: STRING>", [{"city": "Oslo"}, {"city": None}]),
 }
-SCHEMA = ", ".join(["id INT", *(f"{name} {kind}" for name, (kind, _) in COLUMNS.items())])
+SCHEMA = "id INT, " + ", ".join(
+    f"{name} {kind}{' ALLOW NAN' * (values is FLOATS)}" for name, (kind, values) in COLUMNS.items()
+)
 OPERATORS = {
     "=": operator.eq,
     "<>": operator.ne,
