@@ -103,7 +103,7 @@ def test_kubectl_get_forebay_category_lists_all_kinds(apiserver, applied):
         ("of", "PEERS BACKLOG AGE DEGRADED VERSION"),
         ("pf", "CONNECTIONS BACKLOG AGE OUTFEED DEGRADED"),
         ("st", "QUEUES MESSAGES AGE DEGRADED VERSION SYNCED"),
-        ("sq", "MESSAGES UNACKED AGE STORE DEGRADED"),
+        ("sq", "MESSAGES UNACKED AGE STORE DEGRADED FAILED"),
         ("an", "TORRENTS PEERS AGE DEGRADED VERSION"),
         ("fw", "STATE ANSWERS AGE ANNOUNCER"),
         ("rt", "THREADS LINKS AGE DEGRADED VERSION"),
