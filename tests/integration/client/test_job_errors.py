@@ -12,6 +12,7 @@ from forebay.console.kinds import messages
 from forebay.console.model import Item
 from forebay.console.session import Session
 from forebay.console.source import Endpoint, Ref
+from forebay.console.widgets import Code
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.monitoring.status_page import Health
@@ -86,7 +87,10 @@ async def test_commands_and_console_show_the_errors(server):
     async with Session(Ref("Store", "default", "main"), Endpoint(server.address)) as session:
         call = Call(Item(Ref("StoreQueue", "default", "failed"), Health.OK, "running"), session, Form({}))
         [table], [page] = await messages.errors(call), await messages.browse(call)
-    assert table.rows[1] == (1, "jobs", "rejected", "the customer is unknown", 0, "order-1", "billing")
+    *cells, browse, replay = table.rows[1]
+    assert cells == [1, "jobs", "rejected", Code("the customer is unknown"), 0, "order-1", "billing"]
+    assert browse.url.endswith("/failed/browse?error=the+customer+is+unknown")
+    assert replay.url.endswith("/failed/replay?error=the+customer+is+unknown")
     assert page.messages[0].facts["Latest error"] == "the customer is unknown"
 
 
