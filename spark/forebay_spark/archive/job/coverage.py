@@ -28,11 +28,12 @@ class Coverage:
     """For each column, the number of rows since its last value."""
 
     def add_rows(self, rows: pa.RecordBatch, unread: Mapping[str, int]) -> None:
-        """Count the next rows, and the unread fields of their bodies."""
+        """Count the next rows, and the unread fields of their bodies. A column that they lack is null."""
         nulls = {}
         for column in self.columns:
             if not column.hidden and column.expression.upper() != "NULL":
-                last = pc.index(rows[column.name].is_valid()[::-1], True).as_py()
+                is_present = column.name in rows.schema.names
+                last = pc.index(rows[column.name].is_valid()[::-1], True).as_py() if is_present else -1
                 nulls[column.name] = len(rows) if last < 0 else last
         self.add(Coverage(self.columns, len(rows), dict(unread), nulls))
 
