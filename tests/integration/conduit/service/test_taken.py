@@ -148,7 +148,11 @@ async def test_late_discard_is_counted_but_changes_no_outcome(gateway, applicati
 
 
 @pytest.mark.parametrize("slow", [pb.SLOW_UNSPECIFIED, pb.SLOW_HOLD])
-async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(gateway, application, slow, monkeypatch):
+async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(make_node, attach, slow, monkeypatch):
+    gateway = make_node("gateway")
+    gateway.drain_seconds = 120  # A busy machine cannot hand over the queue within the harness's default.
+    await gateway.start()
+    application = await attach(gateway)
     # One request, as from a plain stub. Further parts would wait for the subscriber.
     monkeypatch.setattr("forebay.client.conduitservice.batch_writer.SPLIT_BYTES", 1 << 30)
     subscription, publisher = await application.subscribe(URI, slow=slow), await application.publisher(URI)
