@@ -141,7 +141,12 @@ async def test_full_volume_is_announced_and_left_without_a_loss(node, valkey, fo
     await node.start()
     samples = [Random(number).randbytes(60_000) for number in range(50)]
     await store(node, samples)
-    await eventually(lambda: [each.reason for each in node.service.warnings()] == ["SpillRewriteFailed"])
+
+    def warnings():
+        # This server syncs only once a second, whatever the state of its volume.
+        return {each.reason for each in node.service.warnings()} - {"SpillConfirmationsSlow"}
+
+    await eventually(lambda: warnings() == {"SpillRewriteFailed"})
     await eventually(lambda: not node.service.degradations())
 
     await small.command("SET", "filler", bytes(2 << 20))
@@ -155,5 +160,5 @@ async def test_full_volume_is_announced_and_left_without_a_loss(node, valkey, fo
         await follow("Restore", valkey)
         node.spill = {"url": valkey.url}
         await node.start()
-    await eventually(lambda: not (node.service.warnings() or node.service.degradations()))
+    await eventually(lambda: not (warnings() or node.service.degradations()))
     await assert_delivers(node, samples)

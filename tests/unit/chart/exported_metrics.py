@@ -54,6 +54,7 @@ from forebay.spill.service_metrics import spill_metrics
 from forebay.store.mqtt.administration import collect as mqtt_metrics
 from forebay.store.queueing.store_snapshot import StoreSnapshot
 from forebay.store.service_metrics import service_metrics as store_metrics
+from forebay.store.tenancy.usage import collect_usage
 from forebay_operator.compactions import RunCounts
 from forebay_operator.compactions.backups import BackupHealth
 from forebay_operator.metrics import (
@@ -110,7 +111,7 @@ async def outfeed_labels(directory: Path, connections: FakeConnectionFactory) ->
 
 
 def store_labels() -> Labels:
-    """A store with an alarm, and with a queue that has a message at its head."""
+    """A store with an alarm, a user's limit, and a queue that has a message at its head."""
     registry = make_registry()
     queue = pb.QueueStatus(name="orders", state=pb.QUEUE_STATE_RUNNING)
     queue.head_time.GetCurrentTime()
@@ -122,6 +123,14 @@ def store_labels() -> Labels:
     sessions = SimpleNamespace(by_key={}, subscriptions=SimpleNamespace(count=0))
     mqtt = SimpleNamespace(sessions=sessions, ready=Event(), context=SimpleNamespace(drops=Counter()))
     registry.register(LoopCollector(lambda: mqtt_metrics(mqtt)))
+    user = SimpleNamespace(login=SimpleNamespace(limits=SimpleNamespace(max_connections=1, max_channels=None)))
+    connections = SimpleNamespace(
+        forget_idle=lambda: None,
+        quotas=[],
+        usage=SimpleNamespace(connections=Counter(), channels=Counter()),
+        authenticator=SimpleNamespace(users=SimpleNamespace(hosts=[], by_name={"shop": user})),
+    )
+    registry.register(LoopCollector(lambda: collect_usage(connections)))
     return exported_labels(registry)
 
 

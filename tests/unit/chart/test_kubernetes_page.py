@@ -12,7 +12,13 @@ from forebay.conduit import peer_problems
 from forebay.lifecycle import losses
 from forebay.router import switch
 from forebay.runtime.grpc.refusals import DEGRADATIONS
-from forebay.spill.redis.server_watch import FAILOVER_REASON, SURPLUS_REASON, SYNC_REASON, UNVERIFIED_REASON
+from forebay.spill.redis.server_watch import (
+    CONFIRMATIONS_REASON,
+    FAILOVER_REASON,
+    SURPLUS_REASON,
+    SYNC_REASON,
+    UNVERIFIED_REASON,
+)
 from forebay.spill.service import UNAVAILABLE_REASON
 from forebay.store.listeners.connections import DEGRADATIONS as LISTENER_REASONS
 from forebay.store.replication import minimum_replicas
@@ -34,6 +40,7 @@ REASON_PATTERN = re.compile(
 KUBERNETES_OWN = {"Unschedulable"}
 LOSSES = {losses.DAMAGE, losses.DATA_MISSING, losses.MESSAGES_LOST}
 SPILLS = {
+    CONFIRMATIONS_REASON,
     FAILOVER_REASON,
     FILLING_REASON,
     REWRITE_REASON,
