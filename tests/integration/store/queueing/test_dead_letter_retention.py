@@ -206,8 +206,8 @@ async def test_message_with_the_highest_delivery_count_is_not_taken_for_rejected
 
 async def test_waiting_dead_letters_outlast_their_target_while_they_cannot_be_set_aside(queues):
     await queues.open(SOURCE)
-    tap = await reject_all(queues)
-    await tap.until(lambda: tap.deferred)
+    await queues.publish("q", *BODIES, ttl_ms=1)  # Rejected messages would become failed jobs instead.
+    await queues.until(lambda: queues.status("q").dead_letters_pending == len(BODIES))
     await queues.apply(queue("q"))
     await queues.until(lambda: "has no dead-letter target" in queues.status("q").dead_letter_problem)
     await queues.apply(SOURCE, queue("dead"))

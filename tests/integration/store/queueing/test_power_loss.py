@@ -50,8 +50,8 @@ class Workload:
 
 async def run_until_power_loss(queues, session):
     work, end = asyncio.ensure_future(session.run()), asyncio.ensure_future(queues.tasks.crashed())
-    await asyncio.wait((work, end), return_when=asyncio.FIRST_COMPLETED, timeout=30)
-    assert work.done() or end.done()
+    # If the power is lost while the queue of failed jobs is created, only that queue crashes.
+    await queues.until(lambda: work.done() or end.done() or "PowerLoss" in queues.status("q").dead_letter_problem)
     work.cancel()
     end.cancel()
     await asyncio.gather(work, end, return_exceptions=True)
