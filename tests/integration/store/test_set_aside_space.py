@@ -15,6 +15,7 @@ from support.store.server import StoreServer
 pytestmark = pytest.mark.slow
 
 LETTERS = 10
+SETS_ASIDE = {"x-queue-type": "classic", "x-message-ttl": 0, "x-dead-letter-exchange": "missing"}
 
 
 class LocalStore(InProcessHarness, StoreServer):
@@ -48,7 +49,7 @@ async def test_letters_outlast_another_file_that_fills_the_volume(tmp_path, monk
     await server.start()
     try:
         async with server.client() as store:
-            await store.declare_queue("jobs", arguments={"x-message-ttl": 0, "x-dead-letter-exchange": "missing"})
+            await store.declare_queue("jobs", arguments=SETS_ASIDE)
             for _ in range(LETTERS):
                 await store.publish("jobs", bytes(MEBIBYTE), exchange="")
             await eventually(has_all)
@@ -73,7 +74,7 @@ async def test_deleted_queue_is_erased_instead_of_letters(tmp_path, monkeypatch)
     try:
         async with server.client() as store:
             await store.declare_queue("obsolete")
-            await store.declare_queue("jobs", arguments={"x-message-ttl": 0, "x-dead-letter-exchange": "missing"})
+            await store.declare_queue("jobs", arguments=SETS_ASIDE)
             for name in ("obsolete", "jobs") * LETTERS:
                 await store.publish(name, bytes(MEBIBYTE), exchange="")
             await store.delete_queue("obsolete")

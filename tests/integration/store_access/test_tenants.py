@@ -148,7 +148,8 @@ async def test_dead_letters_without_a_target_do_not_fill_a_virtual_host(server):
 
     await start(server, maxStoredBytes="1MiB")
     async with server.client() as store:
-        await store.declare_queue("shop::jobs", arguments={"x-message-ttl": 0, "x-dead-letter-exchange": "missing"})
+        arguments = {"x-queue-type": "classic", "x-message-ttl": 0, "x-dead-letter-exchange": "missing"}
+        await store.declare_queue("shop::jobs", arguments=arguments)
         for _ in range(60):
             await eventually(publish)
         assert 0 < (await store.queue("shop::amq.set-aside")).status.ready < 30
