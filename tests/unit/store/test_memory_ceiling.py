@@ -29,7 +29,7 @@ def fill_in_random_order(rng, hosts):
     mqtt = MqttQuotas(Quotas(), budget, lambda: 0, lambda: False)
     connections = Connections(None, Quotas(), budget, FakeClock())
     queues, definitions = MemoryQuota(budget, "queues"), MemoryQuota(budget, "definitions")
-    space = BacklogSpace(SimpleNamespace(quotas=mqtt, settings=SimpleNamespace(max_backlog_bytes=1 << 40)), None)
+    space = BacklogSpace(SimpleNamespace(quotas=mqtt, settings=SimpleNamespace(max_backlog_bytes=1 << 40)), None, None)
     backlogs = Counter()
 
     def is_backlog_full(host):
