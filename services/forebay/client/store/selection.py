@@ -208,7 +208,9 @@ class SelectionCalls(TopologyCalls):
         failed = bool(select and select.failed)
         delete = partial(self._delete_found, queue, failed=failed)
         source = (await self.queue(queue)).status
-        host, probes, left = self._chosen_host or DEFAULT_HOST, RouteProbes(), limit or MAX_UINT64
+        host = self._chosen_host or DEFAULT_HOST
+        probes = RouteProbes()
+        left = limit or MAX_UINT64
         # Failed jobs have no consumers, and the end of a consumer would erase an auto-delete queue.
         access = nullcontext() if failed or source.declaration.auto_delete else self._exclusive_access(queue)
         settings = PublishSettings(retry_timeout=RETRY_SECONDS, forwarding=True)

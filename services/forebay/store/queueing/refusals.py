@@ -40,7 +40,9 @@ class Refusals:
         """Record that a message of this size is refused. `holds_up` says that an MQTT 3 publisher waits with it."""
         now = self._core.clock.monotonic()
         series = self._series = self._series or _Series(now)
-        series.last, series.size, series.published = now, size, self._core.counters.published
+        series.last = now
+        series.size = size
+        series.published = self._core.counters.published
         if holds_up:
             series.held_up_at = now
 
@@ -48,7 +50,9 @@ class Refusals:
         """End the series if the queue has recovered. Return the problem and its remedies if it lasts, or else ""."""
         if not (series := self._series):
             return ""
-        spec, depth, now = self._core.spec, self._depth(), self._core.clock.monotonic()
+        spec = self._core.spec
+        depth = self._depth()
+        now = self._core.clock.monotonic()
         has_room = self._core.counters.published > series.published or limits.count_fitting(spec, depth, [series.size])
         has_recovered = has_room and (now - series.last >= QUIET_SECONDS or not limits.is_half_full(spec, depth))
         if has_recovered or spec.overflow == "drop-head":
