@@ -1,7 +1,6 @@
 """The brokers that the store benchmark compares, behind one interface."""
 
 import itertools
-import os
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager
 from functools import cache, partial
@@ -60,7 +59,6 @@ async def run_amqp_store(parent: Path) -> AsyncIterator[StoreServer]:
     """Run a Store with an AMQP listener and no queues."""
     with scratch_directory(parent) as directory:
         server = StoreServer(directory, command=True)
-        server.environment = dict(os.environ)  # which can name an emulated disk
         server.enable_amqp()
         try:
             await server.start()

@@ -7,6 +7,7 @@ own event loop (`InProcessHarness`).
 
 import asyncio
 import json
+import os
 import signal
 from collections import defaultdict
 from collections.abc import Callable
@@ -66,7 +67,7 @@ class ServiceHarness:
         self.running: Running | None = None
         """The latest process."""
         self.environment: dict[str, str] = {}
-        """Further environment variables of `forebay serve`."""
+        """Variables that `forebay serve` gets in addition to those that this process has when it starts the command."""
         self._command = command
         self._log = directory / "log"
         self._revisions = count(1)
@@ -135,7 +136,8 @@ class ServiceHarness:
             file.write_text("\n---\n".join(map(json.dumps, [*self.manifests(), *secrets])))
             command = [FOREBAY, "serve", self.kind.lower(), "-f", file, "--data", self.data]
             # The harness calls the service over TCP without a login, as it does a fork.
-            self.running = Running(command, self._log, {"FOREBAY_REQUIRE_LOGIN": "0", **self.environment})
+            environment = {**os.environ, "FOREBAY_REQUIRE_LOGIN": "0", **self.environment}
+            self.running = Running(command, self._log, environment)
         else:
             document = self._document()
             main = partial(_serve, self.factory(), self._settings(), document.revision, encode(document))
