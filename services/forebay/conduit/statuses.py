@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Iterable
+from functools import lru_cache
 from heapq import nsmallest
 from math import isinf
 from typing import TYPE_CHECKING, cast
@@ -87,17 +88,21 @@ def peer_status(node: ServiceNode, peer: Peer) -> pb.PeerStatus:
         status.round_trip.FromMicroseconds(round(peer.path.rtt.smoothed * 1e6))
     if not isinf(peer.lease):
         status.lease.FromMilliseconds(round(peer.lease * 1000))
-    since = time.time() - (time.monotonic() - peer.established_at)
-    status.since.FromMilliseconds(round(since * 1000))
+    status.since.FromMilliseconds(_unix_milliseconds(peer.established_at))
     return status
 
 
 def connected_event(peer: Peer) -> pb.PeerEvent:
     """Build a CONNECTED event for a peer that was already connected when a client called WatchPeers."""
     event = pb.PeerEvent(change=pb.PEER_CHANGE_CONNECTED, peer_id=peer.peer_id, address=address_text(peer.address))
-    since = time.time() - (time.monotonic() - peer.established_at)
-    event.time.FromMilliseconds(round(since * 1000))
+    event.time.FromMilliseconds(_unix_milliseconds(peer.established_at))
     return event
+
+
+@lru_cache(maxsize=4096)
+def _unix_milliseconds(monotonic: float) -> int:
+    """Convert a monotonic time only once, because each conversion gives a slightly different result."""
+    return round((time.time() - time.monotonic() + monotonic) * 1000)
 
 
 def peer_event(event: PeerEvent) -> pb.PeerEvent:
