@@ -63,6 +63,8 @@ async def page(tab):
     tab.page_problems.clear()
     await tab.set_viewport_size({"width": 1280, "height": 900})
     yield tab
+    # The answer to a form would interrupt the next test's navigation.
+    await expect(tab.locator("form[aria-busy=true]")).to_have_count(0)
     assert not tab.page_problems
 
 
@@ -330,6 +332,7 @@ async def test_console_pauses_and_resumes_a_peer(page, installation, north):
     await link(page, "north").click()
     await expect(tile(page, "Waiting")).to_have_text("1")
     await button(page, "Resume").click()
+    await expect(page.locator("#state")).to_have_text("connected")
     await eventually(lambda: b"<held@forebay.example>" in north.articles)
 
 
