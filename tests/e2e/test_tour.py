@@ -24,6 +24,7 @@ from support.common.direct import blocking_channel
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.tour import assert_memory_was_freed
+from support.kube.operator_namespace import resource
 from support.spark.spark_operator import SparkOperator
 
 NAMESPACE = "forebay-e2e-tour"
@@ -194,6 +195,17 @@ def test_top_command_reconnects_after_the_pod_is_replaced(tour: ClusterNamespace
     assert not [*tmp_path.iterdir()]
 
 
+@pytest.fixture
+def east_remembers_articles(tour: ClusterNamespace) -> Iterator[None]:
+    """Give `east` a peer that wants nothing, because an Outfeed without any peer keeps no history."""
+    wants_nothing = {"hosts": ["127.0.0.1"], "groups": ["unused"], "connections": {"initial": 0}}
+    tour.apply(resource("Peerfeed", "idle", outfeedRef={"name": "east"}, **wants_nothing))
+    tour.until_ready()
+    yield
+    tour.delete("peerfeed/idle")
+
+
+@pytest.mark.usefixtures("east_remembers_articles")
 @pytest.mark.parametrize("force", [True, False], ids=["killed", "deleted"])
 async def test_no_confirmed_article_is_lost_when_pods_are_deleted_during_a_feed(tour: ClusterNamespace, force: bool):
     with tour.feeding("news", "office-router-0") as feeding:
