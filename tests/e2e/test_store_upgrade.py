@@ -174,10 +174,7 @@ async def test_upgrade_under_traffic_loses_no_confirmed_message_and_publishes_no
         until_in_sync(broker)
         wait_for_traffic(clients)
         until_archived(team, clients)
-        assert until_archiving(team, "audit") == run, "the old job continues with the new Store"
-
-        team.delete(f"job/{run}")
-        run = until_archiving(team, "audit", other_than=run)
+        run = until_archiving(team, "audit", other_than=run)  # The operator has replaced the old image.
         wait_for_traffic(clients)
         for client in clients.values():
             client.end()

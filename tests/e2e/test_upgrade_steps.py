@@ -21,7 +21,6 @@ from support.common.environment import CHECKOUT
 from support.common.manual import shell_script
 from support.common.prerequisites import missing
 from support.common.releases import COMMITS, LAST_RELEASE
-from support.common.upgrade_steps import fill_in
 from support.kube.apiserver import install_crds
 from support.kube.helm_chart import chart_of
 from support.peers import seaweedfs
@@ -161,9 +160,7 @@ def follow_steps_after_the_chart(site: Site) -> None:
     assert site.stored_specs() == site.specs_of_a_new_installation(), "the last release has stored a former default"
 
 
-def restart_archive(site: Site, run: str) -> None:
-    assert until_archiving(site, "archive") == run, "the page says that the old run continues"
-    site.run(fill_in(upgrade_commands("Restart the archives"), NAME="archive"))
+def check_archive_was_replaced(site: Site, run: str) -> None:
     job = site.get("job", until_archiving(site, "archive", other_than=run))
     assert job["spec"]["template"]["spec"]["containers"][0]["image"] == SPARK_IMAGE
 
@@ -209,7 +206,7 @@ def test_upgrade_by_the_changelog_loses_nothing_and_leaves_no_former_default(sit
     till.assert_no_loss([int(message["body"]) for message in ask(site, "store browse main orders --limit 100000")])
     check_waiting_messages(site)
     check_readings(site)
-    restart_archive(site, run)
+    check_archive_was_replaced(site, run)
     until_archived(site, orders + send_orders(site, "after"))
     back_up(site)
     site.run("forebay restore main.tar --verify-only")

@@ -11,6 +11,8 @@ DUE, TRIGGER, GENERATION = "forebay.dev/due", "forebay.dev/trigger", "forebay.de
 """Annotations from which a run is reconstructed from its Job or SparkApplication."""
 PACK_ONLY = "forebay.dev/pack-only"
 """The annotation that marks a run which only compresses backlogs, and enforces no age or size limits."""
+IMAGE = "forebay.dev/image"
+"""The annotation with the image that the operator chose for a continuous run. A webhook may rewrite the pods' own."""
 
 FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 

@@ -48,6 +48,8 @@ class CompactionProgress:
 
     It covers the pods that block the active run or the next run.
     """
+    image_wait: str = ""
+    """What a continuous archive with an outdated image waits for, or empty."""
 
 
 def compaction_status(
@@ -62,7 +64,7 @@ def compaction_status(
     namespace = compaction["metadata"]["namespace"]
     relevant = runs[:1] if runs and _has_recovered(compaction.get("status", {}), runs[0]) else runs
     states = {
-        "Ready": compaction_ready(spec, issue),
+        "Ready": compaction_ready(spec, issue, progress.image_wait),
         "Progressing": compaction_progressing(runs[0] if runs else None),
         "Degraded": compaction_degraded(relevant, namespace, progress.pod_issue, now),
     }
@@ -74,7 +76,7 @@ def compaction_status(
     alone = _without_executors(runs[0], progress.executor_wait, namespace, now) if runs else None
     if obstacle := progress.lost_node or alone:
         states["Degraded"] = ConditionState(TRUE, *obstacle)
-    states["Ready"] = _ready_if_archiving(states["Ready"], states["Progressing"], states["Degraded"])
+    states["Ready"] = _ready_if_working(states["Ready"], states["Progressing"], states["Degraded"])
     status = build_status(compaction, states, now)
     if restart:
         status["nextRun"] = format_time(restart)
@@ -95,7 +97,7 @@ def compaction_status(
     return status
 
 
-def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -> ConditionState:
+def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None, image_wait: str = "") -> ConditionState:
     """Return a Compaction's Ready condition.
 
     The condition is False if there is an `issue`, or if `spec` is None because it could not be parsed. Otherwise it is
@@ -107,7 +109,9 @@ def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -
     if spec.suspend:
         return ConditionState(TRUE, "Suspended", f"no runs are started; {UNSUSPEND}")
     if spec.is_continuous:
-        return ConditionState(TRUE, "Continuous", "one job runs continuously, and is restarted if it ends")
+        return ConditionState(
+            TRUE, "Continuous", image_wait or "one job runs continuously, and is restarted if it ends"
+        )
     if spec.schedule:
         return ConditionState(TRUE, "Scheduled", "runs start on schedule")
     if spec.threshold:
@@ -182,13 +186,15 @@ def _running_archive(report: DriverReport, now: datetime) -> dict[str, Condition
     return {"Progressing": ConditionState(TRUE, "Archiving", f"{report.run} is archiving"), "Degraded": degraded}
 
 
-def _ready_if_archiving(ready: ConditionState, progressing: ConditionState, degraded: ConditionState) -> ConditionState:
-    """Adjust the Ready condition of a Compaction that archives continuously.
+def _ready_if_working(ready: ConditionState, progressing: ConditionState, degraded: ConditionState) -> ConditionState:
+    """Adjust the Ready condition of a Compaction that is valid and not suspended.
 
-    It stays True only while all queues are being archived. For other Compactions, `ready` is returned unchanged.
+    It is False from a failed run until a successful one. A continuous archive must also be archiving all its queues.
     """
     if ready.reason != "Continuous":
-        return ready
+        is_active = ready.status == TRUE and ready.reason != "Suspended"
+        has_failed = degraded.reason in ("RunFailed", "DeadlineExceeded")
+        return ConditionState(FALSE, degraded.reason, degraded.message) if is_active and has_failed else ready
     if degraded.status == TRUE and degraded.reason not in ("ArchiveGaps", "SchemaMismatch", "RowsRejected"):
         return ConditionState(FALSE, "NotArchiving", degraded.message)
     if progressing.reason != "Archiving":

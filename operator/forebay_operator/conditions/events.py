@@ -88,6 +88,8 @@ def _needs_event(kind: str, before: Mapping[str, Body], after: Mapping[str, Body
         return bool(changed) and not _is_starting(after)
     if reason in _STARTUP_REASONS:
         return bool(known == TRUE)
+    if reason == after.get("Degraded", {}).get("reason") and _needs_event("Degraded", before, after):
+        return False  # That condition's Event says the same.
     return bool(status != known or reason != previous)
 
 

@@ -32,7 +32,7 @@ def spark_job(run: SparkRun, settings: Settings) -> Body:
         "podFailurePolicy": {"rules": [ignore_disruptions()]},
         "template": template,
     }
-    return run_object(run, "batch/v1", "Job", body)
+    return run_object(run, settings, "batch/v1", "Job", body)
 
 
 def command(run: SparkRun) -> list[str]:

@@ -27,6 +27,9 @@ CONFIGURATION = {
     "spark.authenticate": "true",
     "spark.network.crypto.enabled": "true",
 }
+GCM = {"spark.network.crypto.cipher": "AES/GCM/NoPadding", "spark.network.crypto.authEngineVersion": "2"}
+"""Encryption that also detects changed traffic. Before `GCM_SINCE`, Spark may lose messages with it (SPARK-56227)."""
+GCM_SINCE = (4, 3)
 IPV6 = {"spark.kubernetes.driver.service.ipFamilies": "IPv6"}
 """The Spark setting for IPv6 clusters.
 
@@ -68,7 +71,7 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
         "sparkVersion": spec.spark_version or spark.version,
         "mainApplicationFile": MAIN_FILE,
         "arguments": run.arguments,
-        "sparkConf": run.configuration(_configuration(run)),
+        "sparkConf": run.configuration(_configuration(run, settings)),
         "restartPolicy": _restart_policy(spec),
         "timeToLiveSeconds": int(spec.history.keep.total_seconds()),
         "driver": {
@@ -83,12 +86,16 @@ def spark_application(run: SparkRun, settings: Settings) -> Body:
             "template": _template(run, EXECUTOR, settings, has_token=False),
         },
     }
-    return run_object(run, API_VERSION, KIND, body)
+    return run_object(run, settings, API_VERSION, KIND, body)
 
 
-def _configuration(run: SparkRun) -> dict[str, str]:
+def _configuration(run: SparkRun, settings: Settings) -> dict[str, str]:
     spec = run.compaction.spec
     configuration = CONFIGURATION | (IPV6 if pods_use_ipv6() else {})
+    # The operator's setting says nothing about a Compaction's own image.
+    version = spec.spark_version or ("0" if spec.image else settings.spark.version)
+    if tuple(map(int, version.split("."))) >= GCM_SINCE:
+        configuration |= GCM
     if overhead := min_overhead(spec):
         driver_overhead = SMALL_DRIVER_OVERHEAD if _is_small(run, spec.driver) else overhead
         configuration["spark.driver.minMemoryOverhead"] = mebibytes(driver_overhead)

@@ -29,6 +29,7 @@ from forebay_operator.compactions import (
     parse_schedule,
     prunable_runs,
 )
+from forebay_operator.compactions.continuous import REPORT_TIMEOUT
 from forebay_operator.compactions.executors import ExecutorWait
 from forebay_operator.compactions.run import parse_time
 from forebay_operator.conditions import CompactionProgress, ResourceIssue, compaction_status, is_paused, paused_status
@@ -63,6 +64,8 @@ SpillViews = Callable[[str, str], Sequence[PodView]]
 It returns the latest statuses of the service pods that use that Spill.
 """
 TARGET_KINDS = {TargetKind.SPILL: SPILL, TargetKind.OUTFEED: OUTFEED, TargetKind.STORE: STORE}
+NEW_IMAGE = "stopped to continue with the new Spark image"
+"""The message of a run that was archiving when it was replaced. A restarted operator looks for this text."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -100,6 +103,25 @@ class ObservedCompaction:
     is_granted: bool = False
     """Whether the target is a Store in another namespace that allows this namespace to use the job's queues."""
     watch: SpillWatch = field(default_factory=SpillWatch)
+    other_image: set[str] = field(default_factory=set)
+    """The names of the runs whose image is not the operator's current one. Empty if the spec names an image."""
+
+    @property
+    def outdated_run(self) -> Run | None:
+        """The active run of a continuous archive, if its image is outdated."""
+        active = (run for run in self.runs if run.trigger is Trigger.CONTINUOUS and not run.state.is_final)
+        return next((run for run in active if run.name in self.other_image), None)
+
+    @property
+    def is_archiving(self) -> bool:
+        """Whether the running driver of a continuous archive has reported progress."""
+        report = self.progress.report
+        return bool(report and report.progress and self.driver and report.run == self.driver.run)
+
+    def end(self, run: Run, state: State, message: str, now: datetime) -> None:
+        """Record that the operator has ended a run."""
+        ended = replace(run, state=state, message=message, ended=now)
+        self.runs = [ended if other.name == run.name else other for other in self.runs]
 
     @property
     def visible_namespace(self) -> str:
@@ -130,6 +152,8 @@ class CompactionReconciler:
         self._views = views
         self._queues = queues
         self.monitor = ArchiveMonitor(queues, context.now)
+        self._replacing: set[Key] = set()
+        """The archives that were stopped for a new image and do not archive yet. Other outdated ones wait for them."""
 
     def archives(self) -> dict[Key, ArchiveProgress]:
         """Return the progress of each continuous archive that is not suspended."""
@@ -146,6 +170,7 @@ class CompactionReconciler:
         body = await self._context.kube.find(COMPACTION, key.namespace, key.name)
         if body is None or is_terminating(body) or is_paused(body):
             self.states.pop(key, None)
+            self._replacing.discard(key)
             return await self._absent(key, body)
         self._context.known.add(key)
         observed = ObservedCompaction(body, runs=recorded_runs(body))
@@ -208,10 +233,44 @@ class CompactionReconciler:
         decision = decide(self._plan_input(observed), context.now())
         await self._execute(observed, compaction, decision, objects, depth)
         observed.driver = objects.running_driver(observed.runs)
+        if (image := context.settings.spark.image) and not compaction.spec.image:
+            observed.other_image = objects.with_other_image(image.name)
+        if run := self._run_to_replace(key, observed):
+            if observed.is_archiving:
+                self._replacing.add(key)
+            message = NEW_IMAGE if observed.is_archiving else "stopped to try the new Spark image"
+            observed.end(run, State.CANCELLED, message, context.now())
+            observed.driver = None
         observed.executor_wait = objects.executor_wait(observed.driver, observed.executor_wait, context.now())
         observed.lost_node = objects.lost_node(observed.runs, context.now(), waits_for_ended=True)
         await self._write_status(observed)
         await self._prune(observed, objects)
+
+    def _run_to_replace(self, key: Key, observed: ObservedCompaction) -> Run | None:
+        """Return the run of a continuous archive that must now stop, because its image is outdated.
+
+        A run that archives waits for its turn, and one that is stuck does not. While the Compaction has an issue, its
+        run continues, because no other could start.
+        """
+        if observed.issue or observed.archive is None:
+            return None
+        if observed.is_archiving:
+            return None if self._replacing - {key} else observed.outdated_run
+        report = observed.progress.report
+        is_silent = report is not None and self._context.now() >= report.answered + REPORT_TIMEOUT
+        return observed.outdated_run if observed.driver is None or is_silent else None
+
+    def _note_replacement(self, key: Key, observed: ObservedCompaction) -> str:
+        """Record whether other archives must wait for this one. Return what this one waits for, if anything."""
+        spec = observed.spec
+        if not spec or not spec.is_continuous or spec.suspend or spec.image or observed.is_archiving:
+            self._replacing.discard(key)
+        elif any(run.message == NEW_IMAGE for run in newest_first(observed.runs)[:2]):
+            self._replacing.add(key)
+        if not (observed.outdated_run and (other := next(iter(self._replacing - {key}), None))):
+            return ""
+        subject = f"Compaction {other.name}" if other.namespace == key.namespace else "one in another namespace"
+        return f"this archive gets the new Spark image once {subject} archives with it"
 
     async def _execute(
         self,
@@ -226,8 +285,7 @@ class CompactionReconciler:
         If the new run cannot start, its scheduled time is not marked as processed, so the run remains due.
         """
         for run, state, message in decision.ends:
-            ended = replace(run, state=state, message=message, ended=self._context.now())
-            observed.runs = [ended if other.name == run.name else other for other in observed.runs]
+            observed.end(run, state, message, self._context.now())
         try:
             check_engine(compaction, self._context.settings, has_spark_operator=objects.has_spark_operator)
             target = await find_target(self._context, compaction)
@@ -312,7 +370,7 @@ class CompactionReconciler:
         inputs = self._plan_input(observed)
         decision = decide(inputs, self._context.now())
         is_blocked = observed.issue is not None and not decision.ends
-        if decision.acts(inputs) and not is_blocked:
+        if (decision.acts(inputs) and not is_blocked) or self._run_to_replace(key, observed):
             # Queue a full reconcile, so that a failure is retried as one.
             self._context.put(key, Depth.RECONCILE, 0.0)
         else:
@@ -373,12 +431,13 @@ class CompactionReconciler:
             )
         elif observed.spec:
             observed.archive = None
-        now = self._context.now()
-        status = compaction_status(observed.compaction, observed.spec, observed.progress, now, observed.issue)
+        key = Key(*identity_of(observed.compaction))
+        progress = replace(observed.progress, image_wait=self._note_replacement(key, observed))
+        status = compaction_status(observed.compaction, observed.spec, progress, self._context.now(), observed.issue)
         before = recorded_runs(observed.compaction)
         await self._context.statuses.write(observed.compaction, status)
         # If the write failed, a later reconcile records and counts the run.
-        self.counts[Key(*identity_of(observed.compaction))].note(before, recorded_runs(observed.compaction))
+        self.counts[key].note(before, recorded_runs(observed.compaction))
 
 
 def dependencies(compaction: Compaction) -> list[Key]:

@@ -9,6 +9,7 @@ from forebay_operator.compactions import Run, State, Trigger, finalize_deleted, 
 from forebay_operator.compactions.containers import FINAL_PHASES, failed_attempts, is_held_by_sidecar, pod_phase
 from forebay_operator.compactions.executors import ExecutorWait
 from forebay_operator.compactions.lost_pods import is_lost, silent_node
+from forebay_operator.compactions.run import IMAGE
 from forebay_operator.conditions import ResourceIssue, diagnose_pod
 from forebay_operator.conditions.lost_nodes import lost_node_issue
 from forebay_operator.errors import NotFoundError
@@ -78,6 +79,10 @@ class RunObjects:
         """
         first_attempts = (run for run in runs if not run.state.is_final and run.attempts <= 1)
         return {run.name for run in first_attempts if self._is_waiting(run)}
+
+    def with_other_image(self, image: str) -> set[str]:
+        """Return the names of the runs that were created with an image other than `image`."""
+        return {name_of(body) for body in self.objects if _image(body) != image}
 
     def pod_issue(self, runs: Sequence[Run]) -> ResourceIssue | None:
         """Return the problem that keeps a pod of an active run from starting, if any."""
@@ -176,6 +181,12 @@ def recorded_runs(compaction: Body) -> list[Run]:
     status = compaction.get("status", {})
     bodies = [*filter(None, [status.get("lastRun")]), *status.get("earlierRuns", [])]
     return [Run.from_status(body) for body in bodies]
+
+
+def _image(body: Body) -> str:
+    spec = body["spec"]
+    stated = spec["template"]["spec"]["containers"][0] if body["kind"] == JOB.kind else spec
+    return str(body["metadata"].get("annotations", {}).get(IMAGE, stated.get("image")))
 
 
 def run_name(pod: Body) -> str:

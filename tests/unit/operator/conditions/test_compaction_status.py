@@ -141,6 +141,7 @@ def test_run_failure_and_recovery_each_emit_an_event():
     later = run(State.SUCCEEDED, ago=-60)
     assert events(running, failed) == [("Warning", "RunFailed")]
     assert events(failed, status(later, run(State.FAILED))) == [
+        ("Normal", "RunsOnce"),
         ("Normal", "AsExpected"),
         ("Normal", "RunStarted"),
         ("Normal", "RunSucceeded"),

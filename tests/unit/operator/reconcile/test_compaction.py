@@ -231,11 +231,14 @@ async def test_failed_run_is_reported_with_its_cause_until_a_run_succeeds(env):
     await env.set_spark_state(env.runs()[0], "FAILED", executionAttempts=3)
     assert env.conditions()["Degraded"] == ("True", "RunFailed")
     assert "Error: Redis is away" in str(env.status["conditions"])
+    assert env.conditions()["Ready"] == ("False", "RunFailed")
     assert env.status["lastRun"]["attempts"] == 3
     await env.wait(3600)
     await env.finish()
     assert env.conditions()["Degraded"] == ("False", "AsExpected")
-    assert env.events() == ["Scheduled", "RunStarted", "RunFailed", "RunStarted", "AsExpected", "RunSucceeded"]
+    assert env.conditions()["Ready"] == ("True", "Scheduled")
+    assert env.events()[:4] == ["Scheduled", "RunStarted", "RunFailed", "RunStarted"]
+    assert env.events()[4:] == ["Scheduled", "AsExpected", "RunSucceeded"]
 
 
 @pytest.mark.slow

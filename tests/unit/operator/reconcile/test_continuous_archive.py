@@ -15,7 +15,7 @@ from forebay_operator.metrics import ArchiveCollector
 from forebay_operator.pods.driver_client import DriverError
 from forebay_operator.queue import Depth
 from support.kube.compaction_harness import DAY, CompactionHarness
-from support.kube.operator_harness import NAMESPACE, SHOP, resource, store, storequeue
+from support.kube.operator_harness import NAMESPACE, SHOP, resource, settings, store, storequeue
 from support.kube.store_readers import SPEC
 
 COMMITTED = "2026-11-28T00:00:30Z"
@@ -393,3 +393,99 @@ async def test_continuous_archive_moves_on_from_a_lost_node(env, lose_node):
     assert env.runs() == [env.run]
     assert env.run != first
     assert env.conditions()["Degraded"][1] != "NodeLost"
+
+
+def latest_run(env, name):
+    return env.kube.get(COMPACTION, name)["status"]["lastRun"]["name"]
+
+
+def images(env):
+    """Return the images of the SparkApplications, sorted."""
+    return sorted(env.kube.get(SPARK_APPLICATION, run)["spec"]["image"] for run in env.runs())
+
+
+async def start_run(env, run):
+    await env.set_driver_status(run, podIP="192.0.2.9")
+    await env.set_driver_status(run, component="executor")
+    await env.set_spark_state(run, "RUNNING")
+    await env.report()
+
+
+async def two_archives(env):
+    env.apply(storequeue("bills"))
+    for name in "orders", "bills":
+        archive = {"queues": [name], "interval": "30s"}
+        env.apply(resource("Compaction", name, **{**SPEC, "output": f"{SPEC['output']}-{name}"}, archive=archive))
+        await env.settle()
+        await start_run(env, latest_run(env, name))
+
+
+async def upgrade(env, image="spark:2"):
+    """Restart the operator with another image, and let the pods of stopped runs end."""
+    env.settings = settings(namespaces=[NAMESPACE], spark={"image": {"name": image}})
+    env.restart()
+    await env.settle()
+    await let_pods_end(env)
+
+
+async def let_pods_end(env):
+    await env.wait(10)
+    for (kind, _, _), body in list(env.kube.objects.items()):
+        if kind == POD.kind and body["metadata"]["labels"].get("forebay.dev/run", "") not in ("", *env.runs()):
+            await env.kube.delete(body, "Background")
+    await env.wait(60)
+
+
+@pytest.mark.slow
+async def test_outdated_archives_are_replaced_one_at_a_time_also_across_an_operator_restart(env):
+    await two_archives(env)
+    for _ in range(2):
+        await upgrade(env)
+        assert images(env) == ["spark:1", "spark:2"]
+    waiting, replaced = sorted(
+        ("orders", "bills"), key=lambda name: env.kube.get(SPARK_APPLICATION, latest_run(env, name))["spec"]["image"]
+    )
+    [ready] = (each for each in env.kube.get(COMPACTION, waiting)["status"]["conditions"] if each["type"] == "Ready")
+    assert ready["status"] == "True"
+    assert f"once Compaction {replaced} archives" in ready["message"]
+
+    await start_run(env, latest_run(env, replaced))
+    await let_pods_end(env)
+    assert images(env) == ["spark:2", "spark:2"]
+
+
+@pytest.mark.slow
+async def test_image_that_does_not_start_stops_only_one_archive_and_can_be_corrected(env):
+    await two_archives(env)
+    await upgrade(env, "spark:typo")
+    await env.wait(3600)
+    assert images(env) == ["spark:1", "spark:typo"]
+    await upgrade(env)
+    assert images(env) == ["spark:1", "spark:2"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("obstacle", ["pinned", "no run could start", "rewritten by a webhook"])
+async def test_archive_keeps_its_run_in_an_upgrade(env, obstacle):
+    await env.archive(**({"image": "spark:1"} if obstacle == "pinned" else {}))
+    await start_run(env, run := env.run)
+    if obstacle == "no run could start":
+        await env.kube.delete(env.kube.get(STORE_QUEUE, "orders"), "Background")
+    if obstacle == "rewritten by a webhook":
+        body = env.kube.get(SPARK_APPLICATION, run)
+        env.kube.put({**body, "spec": {**body["spec"], "image": "mirror/spark:1"}})
+    await upgrade(env, "spark:1" if obstacle == "rewritten by a webhook" else "spark:2")
+    assert env.runs() == [run]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("image", ["spark:1", "spark:2"])
+async def test_job_of_the_last_release_is_replaced_only_if_its_image_differs(env, image):
+    await env.archive(engine="Job")
+    job = env.kube.get(JOB, env.run)
+    del job["metadata"]["annotations"]["forebay.dev/image"]
+    env.kube.put(job)
+    await upgrade(env, image)
+    [run] = env.runs(JOB)
+    assert (run == job["metadata"]["name"]) == (image == "spark:1")
+    assert env.kube.get(JOB, run)["spec"]["template"]["spec"]["containers"][0]["image"] == image

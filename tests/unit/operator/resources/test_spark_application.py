@@ -217,3 +217,20 @@ def test_service_of_the_driver_has_the_address_family_of_pods(monkeypatch, addre
 def test_traffic_between_driver_and_executors_is_protected_unless_the_user_declines(key):
     assert build_application()["spec"]["sparkConf"][key] == "true"
     assert build_application(sparkConf={key: "false"})["spec"]["sparkConf"][key] == "false"
+
+
+@pytest.mark.parametrize(
+    ("spec", "operator_version", "has_gcm"),
+    [
+        ({}, "4.3.0", True),
+        ({}, "4.1.1", False),
+        ({"image": "own:1"}, "4.3.0", False),
+        ({"image": "own:1", "sparkVersion": "4.2.0"}, "4.3.0", False),
+        ({"image": "own:1", "sparkVersion": "4.10.0"}, "4.1.1", True),
+    ],
+)
+def test_gcm_is_used_only_if_the_image_is_known_to_support_it(spec, operator_version, has_gcm):
+    settings = spark_settings(version=operator_version)
+    configuration = spark_application(spark_run(compaction(**spec)), settings)["spec"]["sparkConf"]
+    assert configuration.get("spark.network.crypto.cipher") == ("AES/GCM/NoPadding" if has_gcm else None)
+    assert configuration.get("spark.network.crypto.authEngineVersion") == ("2" if has_gcm else None)

@@ -46,6 +46,8 @@ spec:
     spark.blockManager.port: '7079'
     spark.authenticate: 'true'
     spark.network.crypto.enabled: 'true'
+    spark.network.crypto.cipher: AES/GCM/NoPadding
+    spark.network.crypto.authEngineVersion: '2'
   restartPolicy:
     type: OnFailure
     onFailureRetries: 2
