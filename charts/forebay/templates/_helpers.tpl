@@ -50,6 +50,15 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if ternary .Values.userRoles .Values.crds.enabled (kindIs "bool" .Values.userRoles) }}true{{ end -}}
 {{- end -}}
 
+{{/* Not empty if the release creates the PrometheusRule. Helm cannot ask what an account may create, so by default only
+a release with cluster-wide objects, which an administrator installs, has it. */}}
+{{- define "forebay.hasAlerts" -}}
+{{- $stated := .Values.monitoring.prometheusRule.enabled -}}
+{{- $served := .Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PrometheusRule" -}}
+{{- $clusterScoped := or .Values.crds.enabled .Values.userRoles .Values.applyWarnings .Values.clusterWide .Values.allNamespaces -}}
+{{- if ternary $stated (and $served $clusterScoped) (kindIs "bool" $stated) }}true{{ end -}}
+{{- end -}}
+
 {{/* The service account of Spark drivers. Each namespace belongs to one release. */}}
 {{- define "forebay.sparkAccount" -}}
 {{- .Values.spark.serviceAccount | default (printf "%s-spark" (include "forebay.fullname" .)) -}}

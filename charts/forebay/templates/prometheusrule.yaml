@@ -1,4 +1,4 @@
-{{- if .Values.monitoring.prometheusRule.enabled }}
+{{- if include "forebay.hasAlerts" . }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:

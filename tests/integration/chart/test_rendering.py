@@ -135,6 +135,23 @@ def test_no_monitoring_objects_are_rendered_without_the_prometheus_crds():
     assert not [body for body in render() if body["apiVersion"].startswith("monitoring")]
 
 
+@pytest.mark.parametrize(
+    ("has_crd", "is_cluster_wide", "stated", "has_alerts"),
+    [
+        (True, True, None, True),
+        (False, True, None, False),
+        (True, False, None, False),
+        (True, False, True, True),
+        (True, True, False, False),
+    ],
+)
+def test_alerts_are_rendered_where_an_administrator_can_install_them(has_crd, is_cluster_wide, stated, has_alerts):
+    monitoring = {} if stated is None else {"prometheusRule": {"enabled": stated}}
+    apis = ["monitoring.coreos.com/v1/PrometheusRule"] if has_crd else []
+    bodies = render({"userRoles": is_cluster_wide, "clusterWide": False, "monitoring": monitoring}, apis=apis)
+    assert bool(of_kind(bodies, "PrometheusRule")) == has_alerts
+
+
 def test_alerts_and_dashboards_are_rendered_verbatim():
     bodies = rendered("monitoring")
     summaries = [
