@@ -1,4 +1,4 @@
-"""CPU time of a client command, from start to exit, against the last release.
+"""CPU time of a command, from start to exit, against the last release.
 
 The results are in milliseconds, so a ratio below 1 is better. Both versions use the same interpreter and libraries,
 have their byte code cached, and call the same services.
@@ -19,6 +19,9 @@ from support.common.client_commands import COMMANDS, client_commands
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.releases import LAST_RELEASE
 
+VALIDATE = {"validate": ["validate", "-f", str(CHECKOUT / "examples/store")]}
+ROWS = [*COMMANDS, *VALIDATE]
+
 
 def children_cpu() -> float:
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
@@ -35,14 +38,15 @@ async def cpu_milliseconds(sources: Path, arguments: list[str]) -> float:
 
 async def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rows", nargs="+", choices=COMMANDS, default=list(COMMANDS))
+    parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     with scratch_directory() as directory:
         sources = {"ours": CHECKOUT / "services", "rival": extract(LAST_RELEASE, directory, "services") / "services"}
         async with client_commands(directory) as commands:
             for row in options.rows:
-                sides = {side: partial(cpu_milliseconds, path, commands[row]) for side, path in sources.items()}
+                arguments = (commands | VALIDATE)[row]
+                sides = {side: partial(cpu_milliseconds, path, arguments) for side, path in sources.items()}
                 for run in sides.values():
                     await run()  # writes the byte code
                 medians = await in_turns(sides, options.rounds)

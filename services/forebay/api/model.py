@@ -1,5 +1,6 @@
 """Base class of the objects in resources: immutable, strict about unknown fields, and camelCase in manifests."""
 
+from functools import cache
 from typing import Annotated, Any, ClassVar, Self
 
 from pydantic import BaseModel, ConfigDict, Field, model_validator
@@ -57,6 +58,14 @@ class Model(BaseModel):
         if problems := find_problems(self.rules, ExplicitFields(self) if self.inherits else self):
             raise PydanticCustomError("rules", "{text}", error_context(problems))
         return self
+
+
+def default_of[M: Model](model: type[M]) -> M:
+    """Declare a field whose default is `model()`.
+
+    That object is created on first use, because building the validators of all models would slow every start.
+    """
+    return Field(default_factory=cache(lambda: model()))
 
 
 class ExplicitFields:

@@ -12,6 +12,7 @@ from typer.main import get_command_name
 from forebay.cli.backup import commands as backup
 from forebay.cli.channel.command import channel
 from forebay.cli.errors import INTERRUPTED, report_error
+from forebay.cli.fast_start import defer_imports, skip_needless_conversions
 from forebay.cli.help_panels import in_panels
 from forebay.cli.hosting.commands import serve, up
 from forebay.cli.manifests.commands import apply, import_, init, validate
@@ -44,6 +45,8 @@ PANELS = {
     "Manage data": ("backup", "restore", "detached", "losses", "spill"),
     "Use the other services": ("outfeed", "channel", "announcer", "router", "conduit"),
 }
+WITHOUT_SERVICE = {"validate", "apply", "status", "store", "announcer", "router", "shovel"}
+"""Frequent commands that never run a service in their own process, and so can defer all their imports."""
 
 
 # No child process uses gRPC, so its fork support would only log noise.
@@ -60,6 +63,7 @@ class Application(typer.Typer):
 
     def __init__(self, **options: Any) -> None:
         hide_python_types()
+        skip_needless_conversions()
         super().__init__(**{"callback": _root, "context_settings": CONTEXT_SETTINGS, **options})
 
     def __call__(self, *args: Any, **kwargs: Any) -> Any:
@@ -70,6 +74,9 @@ class Application(typer.Typer):
             if words is None:
                 words = sys.argv[1:]
                 omit_descriptions()  # A program that passes arguments may use the models afterward.
+                if words and words[0] in WITHOUT_SERVICE:
+                    defer_imports()
+                    os.environ.setdefault("PYDANTIC_DISABLE_PLUGINS", "1")  # Finding them reads all packages.
             return typer.Typer.__call__(_narrowed(self, words), *args, **kwargs)
         except KeyboardInterrupt:
             sys.exit(INTERRUPTED)

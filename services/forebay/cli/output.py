@@ -7,57 +7,13 @@ from typing import Any
 from google.protobuf.duration_pb2 import Duration
 from google.protobuf.message import Message
 from google.protobuf.timestamp_pb2 import Timestamp
-from rich.cells import cell_len
-from rich.console import Console, ConsoleOptions, Group, RenderResult
-from rich.measure import Measurement
-from rich.segment import Segment
-from rich.table import Table
-from rich.text import Text
+lazy from rich.console import Console, Group
+lazy from rich.table import Table
 
+from forebay.cli.listing import listing_lines
 from forebay.cli.terminal import echo, echo_json
-from forebay.common.printable import printable_line, printable_text
-
-MAX_WRAPPED_ROWS = 100
-"""Maximum number of rows in a table that Rich lays out, which costs about a millisecond per row."""
-MAX_PADDED_WIDTH = 64
-"""Maximum width to which `print_listing` pads a table column.
-
-A longer cell is printed in full, and pushes the later cells of its row to the right.
-"""
-
-
-class PlainConsole(Console):
-    """A console that shows strings literally: no markup, emoji codes or control characters."""
-
-    def __init__(self, width: int | None = None, stderr: bool = False) -> None:
-        super().__init__(highlight=False, markup=False, emoji=False, width=width, stderr=stderr)
-
-    def render_str(self, text: str, **options: Any) -> Text:
-        """Convert a string, such as a table cell, to escaped text."""
-        return super().render_str(printable_text(text), **options)
-
-    def print(self, *objects: Any, crop: bool = False, **options: Any) -> None:
-        """Print like Rich, but by default do not cut off a line that is wider than the terminal."""
-        super().print(*objects, crop=crop, **options)
-
-
-class _Table(Table):
-    """A table of strings that looks like the output of `print_listing` if it is long."""
-
-    def __rich_console__(self, console: Console, options: ConsoleOptions) -> RenderResult:
-        if self.row_count > MAX_WRAPPED_ROWS:
-            return [Segment(f"{line}\n") for line in self._lines()]
-        return super().__rich_console__(console, options)
-
-    def __rich_measure__(self, console: Console, options: ConsoleOptions) -> Measurement:
-        if self.row_count > MAX_WRAPPED_ROWS:
-            width = max(map(cell_len, self._lines()))
-            return Measurement(width, width)
-        return super().__rich_measure__(console, options)
-
-    def _lines(self) -> list[str]:
-        columns = [f"{'>' if column.justify == 'right' else ''}{column.header}" for column in self.columns]
-        return _listing_lines(columns, zip(*(column.cells for column in self.columns), strict=True))
+from forebay.common.printable import printable_line
+lazy from forebay.cli.rich_classes import PlainConsole, PlainTable
 
 
 def print_json(value: Any) -> None:
@@ -72,7 +28,7 @@ def print_json_line(value: Any) -> None:
 
 def make_table(columns: Sequence[str]) -> Table:
     """Return an empty table. A column whose name starts with `>` is right-aligned."""
-    table = _Table(box=None, padding=(0, 1, 0, 0), header_style="bold underline")
+    table = PlainTable(box=None, padding=(0, 1, 0, 0), header_style="bold underline")
     for column in columns:
         number = column.startswith(">")
         table.add_column(column.removeprefix(">"), justify="right" if number else "left", no_wrap=number)
@@ -93,19 +49,7 @@ def print_listing(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> N
 
     Cells are printed in full, so that users can copy names from them.
     """
-    echo("\n".join(_listing_lines(columns, rows)))
-
-
-def _listing_lines(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> list[str]:
-    lines = [[column.removeprefix(">") for column in columns]]
-    lines += [[printable_line(str(cell)) for cell in row] for row in rows]
-    for index, column in enumerate(columns):
-        widths = [len(cell) if (cell := line[index]).isascii() else cell_len(cell) for line in lines]
-        column_width = min(max(widths), MAX_PADDED_WIDTH)
-        for line, width in zip(lines, widths, strict=True):
-            padding = " " * (column_width - width)
-            line[index] = padding + line[index] if column.startswith(">") else line[index] + padding
-    return [" ".join(line).rstrip() for line in lines]
+    echo("\n".join(listing_lines(columns, rows)))
 
 
 def stdout() -> Console:

@@ -8,6 +8,7 @@ import sys
 import pytest
 
 from support.common.client_commands import client_commands
+from support.common.environment import CHECKOUT
 
 pytestmark = pytest.mark.slow
 
@@ -30,6 +31,13 @@ async def test_client_commands_import_no_server_library_and_no_model(tmp_path):
             modules = await asyncio.to_thread(imported_by, COMMAND, *arguments)
             assert "grpc" in modules, name
             assert not modules & (SERVER | REDIS | MODELS | {"pygments", "forebay.protocols.conduit.transport"}), name
+            assert name != "publish" or not modules & {"pydantic", "rich.console"}
+
+
+def test_validate_imports_only_what_checks_the_manifests():
+    modules = imported_by(COMMAND, "validate", "-f", CHECKOUT / "examples/store")
+    assert "forebay.store.configuration" in modules
+    assert not modules & (REDIS | {"aiohttp", "forebay.store.queueing.hub", "forebay.store.amqp"})
 
 
 @pytest.mark.parametrize(

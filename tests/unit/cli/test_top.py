@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from forebay.cli.options import DEFAULT_ADDRESS
-from forebay.cli.output import PlainConsole
+from forebay.cli.rich_classes import PlainConsole
 from forebay.cli.top.sampler import Sampler, readings
 from forebay.cli.top.view import as_json, as_tables
 from forebay.console.kinds.peer import peer_item

@@ -24,7 +24,7 @@ def stated_field(model: type[Model], spec: Any, name: str, previous: Any) -> Any
         return previous
     # An unknown field may be this one, misspelled.
     is_omitted = spec.keys() <= {known.alias for known in model.model_fields.values()}
-    return field.get_default() if is_omitted else previous
+    return field.get_default(call_default_factory=True) if is_omitted else previous
 
 
 @cache

@@ -8,7 +8,7 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import Distinct, NotAbove, NotEqual, RequiredWhen, Rule, SetOnce, Transition
 from forebay.api.v1alpha1.metadata import IPV4, IPV6, Reference, Resource, ServiceMetadata
 from forebay.api.v1alpha1.service import (
@@ -89,13 +89,13 @@ class AnnouncerListeners(Model):
         NotEqual("http.port", "health.port"),
     )
 
-    http: TrackerListener = TrackerListener()
+    http: TrackerListener = default_of(TrackerListener)
     """HTTP tracker listener. Serves `/announce`, `/scrape`, and the totals of the `/stats` page."""
-    udp: TrackerListener = TrackerListener()
+    udp: TrackerListener = default_of(TrackerListener)
     """UDP tracker listener."""
-    grpc: AnnouncerGrpcListener = AnnouncerGrpcListener()
+    grpc: AnnouncerGrpcListener = default_of(AnnouncerGrpcListener)
     """gRPC API listener."""
-    health: AnnouncerHealthListener = AnnouncerHealthListener()
+    health: AnnouncerHealthListener = default_of(AnnouncerHealthListener)
     """Plain HTTP listener for health checks and metrics."""
 
 
@@ -289,7 +289,7 @@ class AnnouncerSpec(ServiceSpec):
         SetOnce("spillRef", "pending jobs are stored in that Spill"),
     )
 
-    listeners: AnnouncerListeners = AnnouncerListeners()
+    listeners: AnnouncerListeners = default_of(AnnouncerListeners)
     """Network listeners."""
     external_service: ServiceOptions | None = None
     """Settings of the Kubernetes Service `NAME-announce`, which BitTorrent clients connect to.
@@ -304,20 +304,20 @@ class AnnouncerSpec(ServiceSpec):
 
     If omitted, a restart discards these forwarding jobs, and the clients' next announces recreate them.
     """
-    storage: AnnouncerStorage = AnnouncerStorage()
+    storage: AnnouncerStorage = default_of(AnnouncerStorage)
     """Disk storage for swarm snapshots."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
     """Memory limit of the container in Kubernetes.
 
     An Announcer that runs in its own process refuses new clients when it nears this limit.
     """
-    announces: ClientSettings = ClientSettings()
+    announces: ClientSettings = default_of(ClientSettings)
     """Settings for the tracker's responses to BitTorrent clients, and limits on those clients."""
-    swarms: SwarmSettings = SwarmSettings()
+    swarms: SwarmSettings = default_of(SwarmSettings)
     """Retention and size limits of the swarm table, which lists the peers of each torrent."""
-    torrents: TorrentList = TorrentList()
+    torrents: TorrentList = default_of(TorrentList)
     """Allow list or deny list of torrents."""
-    forwarding: Forwarding = Forwarding()
+    forwarding: Forwarding = default_of(Forwarding)
     """Queue, worker, rate limit and retry settings for forwarding announces."""
     access: Access = ()
     """Authorization rules for gRPC calls over TLS.

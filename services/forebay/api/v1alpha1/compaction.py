@@ -16,7 +16,7 @@ from forebay.api.jobs.table_schema import (
     check_event_time,
     parse_schema,
 )
-from forebay.api.model import NO_CRD_DEFAULT, Items, Model
+from forebay.api.model import NO_CRD_DEFAULT, Items, Model, default_of
 from forebay.api.rules import (
     AllowedWhen,
     ClusterRule,
@@ -683,9 +683,9 @@ class CompactionSpec(Model):
         Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", max_length=20)] | None
     ) = None
     """Spark version of the image. Defaults to the operator's setting."""
-    driver: SparkDriver = SparkDriver()
+    driver: SparkDriver = default_of(SparkDriver)
     """Resources of the Spark driver pod. With `engine: Job`, this pod does all the work."""
-    executor: SparkExecutor = SparkExecutor()
+    executor: SparkExecutor = default_of(SparkExecutor)
     """Resources of the Spark executor pods. Ignored with `engine: Job`."""
     pod: PodOptions | None = None
     """Metadata, placement and identity of the driver and executors. A job that mounts an Outfeed's volume takes
@@ -698,7 +698,7 @@ class CompactionSpec(Model):
     """Number of times a failed run is retried, with increasing delays."""
     deadline: Annotated[timedelta, Duration("1m", "7d")] = timedelta(hours=6)
     """Maximum duration of a run, including its retries."""
-    history: RunHistory = RunHistory()
+    history: RunHistory = default_of(RunHistory)
     """Retention of finished runs and their pods."""
 
     @property

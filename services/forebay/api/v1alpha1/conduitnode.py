@@ -6,7 +6,7 @@ from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import (
     AtMostOne,
     ClusterRule,
@@ -357,7 +357,7 @@ class ConduitNodeSpec(ServiceSpec):
 
     Required for multicast if the pod network does not support it.
     """
-    listeners: ConduitListeners = ConduitListeners()
+    listeners: ConduitListeners = default_of(ConduitListeners)
     """Network listeners."""
     external_service: ServiceOptions | None = None
     """Settings of the per-pod Kubernetes Services `NAME-conduit-N`, which exist unless `hostNetwork` is set.
@@ -369,7 +369,7 @@ class ConduitNodeSpec(ServiceSpec):
 
     Host names are resolved periodically, and all their addresses are used.
     """
-    scouting: Scouting = Scouting()
+    scouting: Scouting = default_of(Scouting)
     """Peer discovery settings."""
     lease: Annotated[timedelta, Duration("0s", "24h")] = timedelta(seconds=5)
     """Time after this node's last datagram for which peers consider it alive, in steps of 100 ms.
@@ -383,7 +383,7 @@ class ConduitNodeSpec(ServiceSpec):
     A session times out when the peer's lease expires. During this period, unacknowledged samples are kept and
     publishers get backpressure. `0s` ends the session at once.
     """
-    opening: SessionOpening = SessionOpening()
+    opening: SessionOpening = default_of(SessionOpening)
     """Retry settings for opening a session with a peer."""
     numbers: SequenceNumberWidth = SequenceNumberWidth.STANDARD
     """Width of sequence numbers.
@@ -397,11 +397,11 @@ class ConduitNodeSpec(ServiceSpec):
     Each publisher selects one. Each conduit has its own send window, so congestion on one does not block another. All
     nodes should have the same number of conduits. Defaults to two.
     """
-    unicast: UnicastConduit = UnicastConduit()
+    unicast: UnicastConduit = default_of(UnicastConduit)
     """Settings of the unicast conduit to each peer."""
     unicast_by_peer: Annotated[Items[PeerConduit], Field(max_length=256)] = ()
     """Unicast conduit settings for specific peers, used instead of `unicast`."""
-    extras: Extras = Extras()
+    extras: Extras = default_of(Extras)
     """Protocol extensions offered to other Forebay nodes."""
     authentication: Authentication | None = None
     """Datagram authentication with a keyed hash (MAC), and the rights of devices. The traffic is not encrypted.
@@ -411,7 +411,7 @@ class ConduitNodeSpec(ServiceSpec):
     """
     allow_anonymous: Flag | None = None
     """Whether anyone who can reach the node may publish and subscribe, without a key. Default: false."""
-    congestion: CongestionDefault = CongestionDefault()
+    congestion: CongestionDefault = default_of(CongestionDefault)
     """Congestion handling for publishers that do not specify their own."""
     spill_ref: Reference | None = None
     """Spill (Redis server) that stores durable subscriptions and the retained samples of persistent resources.
@@ -421,7 +421,7 @@ class ConduitNodeSpec(ServiceSpec):
     """
     resources: Annotated[Items[DeclaredResource], Field(max_length=1000)] = ()
     """Resources (URIs that samples are published to) that the node declares at startup."""
-    limits: ConduitLimits = ConduitLimits()
+    limits: ConduitLimits = default_of(ConduitLimits)
     """Limits on peers, declarations and buffers."""
     offload_replies: Flag = False
     """Whether acknowledgements and retransmissions wait for the node's next periodic task.

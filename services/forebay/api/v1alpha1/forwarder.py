@@ -4,7 +4,7 @@ from datetime import timedelta
 from ipaddress import ip_address
 from typing import Annotated, ClassVar, Literal
 
-from forebay.api.model import Model
+from forebay.api.model import Model, default_of
 from forebay.api.rules import Immutable, Transition
 from forebay.api.v1alpha1.metadata import BLANKS, IPV4, IPV6, WORD, Reference, Resource
 from forebay.api.values import Duration, Flag, Integer, IpText, Text
@@ -76,7 +76,7 @@ class ForwarderSpec(Model):
     """Timeout of one request, up to the end of the response."""
     pause: Flag = False
     """Whether forwarding to this tracker is paused. Announces that wait for it are kept for up to 3 hours."""
-    failure_policy: FailurePolicy = FailurePolicy()
+    failure_policy: FailurePolicy = default_of(FailurePolicy)
     """Per-tracker overrides of the Announcer's retry and suspension settings."""
 
 

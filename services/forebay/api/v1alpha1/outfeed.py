@@ -6,7 +6,7 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import ConflictsWith, Distinct, Immutable, NotAbove, NotEqual, Rule, Transition
 from forebay.api.v1alpha1.announcer import Network
 from forebay.api.v1alpha1.metadata import Reference, Resource, ServiceMetadata
@@ -85,11 +85,11 @@ class OutfeedListeners(Model):
         NotEqual("health.port", "nntp.port"),
     )
 
-    grpc: GrpcListener = GrpcListener()
+    grpc: GrpcListener = default_of(GrpcListener)
     """gRPC API listener."""
     nntp: NntpListener | None = None
     """NNTP listener for incoming articles. Disabled if omitted."""
-    health: HealthListener = HealthListener()
+    health: HealthListener = default_of(HealthListener)
     """Plain HTTP listener for health checks and metrics."""
 
 
@@ -181,21 +181,21 @@ class OutfeedSpec(ServiceSpec):
 
     spill_ref: Reference
     """Spill that stores the backlogs of slow or unavailable peers."""
-    listeners: OutfeedListeners = OutfeedListeners()
+    listeners: OutfeedListeners = default_of(OutfeedListeners)
     """Network listeners."""
     tls: ServerTls | None = None
     """Custom certificate for the gRPC server. Clients of its CA are trusted only with `trustClients: true`.
     If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
-    storage: OutfeedStorage = OutfeedStorage()
+    storage: OutfeedStorage = default_of(OutfeedStorage)
     """Disk storage settings."""
     restore_from: RestoreSource | None = None
     """Backup to start from if the service has no data. Existing data is never replaced. Requires Kubernetes.
 
     A change restarts the pods.
     """
-    history: History = History()
+    history: History = default_of(History)
     """Duplicate detection by message-id."""
-    articles: ArticleLimits = ArticleLimits()
+    articles: ArticleLimits = default_of(ArticleLimits)
     """Size limits of articles."""
     path_identity: OwnPathIdentity | None = None
     """Name to add to the front of every article's Path header, as a relaying agent must.

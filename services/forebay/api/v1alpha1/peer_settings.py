@@ -6,7 +6,7 @@ from typing import Annotated, ClassVar
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import Distinct, HasPositivePattern, NotAbove, Rule
 from forebay.api.v1alpha1.metadata import BLANKS, WORD, SecretReference
 from forebay.api.v1alpha1.service import Port
@@ -448,7 +448,7 @@ class PeerSettings(Model):
     """TLS settings. If omitted, connections use STARTTLS if they send a password, and no TLS otherwise."""
     auth: Auth | None = None
     """Credentials for the peer (AUTHINFO USER and PASS). If omitted, none are sent."""
-    connections: Connections = Connections()
+    connections: Connections = default_of(Connections)
     """Number and scaling of connections to the peer."""
     window: Annotated[int, Integer(1, 10_000, "commands")] = 400
     """Maximum number of unanswered commands per connection."""
@@ -460,7 +460,7 @@ class PeerSettings(Model):
     """
     headfeed: Flag = False
     """Whether to send headers only (MODE HEADFEED). A Bytes header carries the original size of each article."""
-    no_check: NoCheck = NoCheck()
+    no_check: NoCheck = default_of(NoCheck)
     """No-CHECK mode: while the peer accepts nearly all articles, send TAKETHIS without a preceding CHECK."""
     groups: Annotated[Items[Pattern], Field(min_length=1)] = ("*",)
     """Newsgroups to send, as uwildmat patterns.
@@ -527,19 +527,19 @@ class PeerSettings(Model):
     Meanwhile, the peer may receive it from another server. Waiting articles stay in the Outfeed's on-disk feed log and
     count against its `storage.logLimit`.
     """
-    queue: Queue = Queue()
+    queue: Queue = default_of(Queue)
     """In-memory queue of articles for the peer."""
-    backlog: PeerBacklogSettings = PeerBacklogSettings()
+    backlog: PeerBacklogSettings = default_of(PeerBacklogSettings)
     """Backlog of articles for the peer, stored in the Spill."""
-    deferral: Deferral = Deferral()
+    deferral: Deferral = default_of(Deferral)
     """Retry settings for articles that the peer defers."""
-    dead_letter: DeadLetter = DeadLetter()
+    dead_letter: DeadLetter = default_of(DeadLetter)
     """Retry limit for articles that the peer answers with an error."""
-    reconnect: Reconnect = Reconnect()
+    reconnect: Reconnect = default_of(Reconnect)
     """Backoff before a lost or refused connection is retried."""
-    timeouts: Timeouts = Timeouts()
+    timeouts: Timeouts = default_of(Timeouts)
     """Connection timeouts."""
-    network: Network = Network()
+    network: Network = default_of(Network)
     """Socket options for connections to the peer."""
     max_rate: Annotated[float, Number(0.001, 1_000_000, "articles per second")] | None = None
     """Maximum rate at which articles are sent, across all connections. No limit if omitted."""

@@ -8,7 +8,7 @@ from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import Distinct, NotAbove, NotEqual, Rule, SetOnce, Transition
 from forebay.api.v1alpha1.metadata import WORD, Reference, Resource, SecretReference, ServiceMetadata
 from forebay.api.v1alpha1.service import (
@@ -107,13 +107,13 @@ class RouterListeners(Model):
         NotEqual("tcp.port", "health.port"),
     )
 
-    grpc: RouterGrpcListener = RouterGrpcListener()
+    grpc: RouterGrpcListener = default_of(RouterGrpcListener)
     """gRPC listener for processes and for links from other routers."""
     tcp: RouterTcpListener | None = None
     """TCP listener for processes, with the same TLS and access rules as gRPC. If omitted, remote processes use gRPC."""
     udp: UdpListener | None = None
     """UDP socket for links to and from other routers. If omitted, UDP links are disabled."""
-    health: RouterHealthListener = RouterHealthListener()
+    health: RouterHealthListener = default_of(RouterHealthListener)
     """Plain HTTP listener for health checks and metrics."""
 
 
@@ -216,7 +216,7 @@ class RouterSpec(ServiceSpec):
 
     The list may include the router's own address, so that all routers can share it.
     """
-    listeners: RouterListeners = RouterListeners()
+    listeners: RouterListeners = default_of(RouterListeners)
     """Network listeners."""
     unix_socket: Flag = True
     """Whether processes on the router's machine or in its pod are offered a Unix socket, which is faster than gRPC."""
@@ -231,9 +231,9 @@ class RouterSpec(ServiceSpec):
     Links use it, and clients of its CA are trusted, only with `trustClients: true`. If omitted, the operator issues a
     certificate. Outside Kubernetes, use `--tls` instead.
     """
-    heartbeat: Heartbeat = Heartbeat()
+    heartbeat: Heartbeat = default_of(Heartbeat)
     """Failure detection for processes and linked routers."""
-    queues: RouterQueues = RouterQueues()
+    queues: RouterQueues = default_of(RouterQueues)
     """Limits of the in-memory send queue of each process and each linked router."""
     spill_ref: Reference | None = None
     """Spill (Redis server) that stores the messages that exceed `queues.limit`, and returns them in order.
@@ -249,7 +249,7 @@ class RouterSpec(ServiceSpec):
     """Maximum number of processes attached to one router. Further processes are asked to attach to another."""
     max_threads: Annotated[int, Integer(1, 10_000_000, "threads")] = 1_000_000
     """Maximum number of threads (named message endpoints) in the domain, at about 500 bytes of memory each."""
-    retry: LinkRetry = LinkRetry()
+    retry: LinkRetry = default_of(LinkRetry)
     """Time that a broken link between routers has to recover.
 
     It applies to links within the domain, and to incoming links from other domains.

@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import AllowedWhen, Distinct, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Reference, Resource
 from forebay.api.v1alpha1.router import Domain, LinkRetry, RouterAddress
@@ -49,7 +49,7 @@ class RouterLinkSpec(Model):
     `grpc` uses a TCP stream, with mutual TLS if the Router uses TLS. `udp` suits lossy or high-latency networks; its
     datagrams are authenticated with the key in the Router's `listeners.udp` but are not encrypted.
     """
-    retry: LinkRetry = LinkRetry()
+    retry: LinkRetry = default_of(LinkRetry)
     """How long the link may take to recover when it breaks."""
     cost: Annotated[int, Integer(1, 1_000_000, "")] = 1
     """Routing cost. Messages take the available route with the lowest total cost."""

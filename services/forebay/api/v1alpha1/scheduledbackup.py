@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import Immutable, Transition
 from forebay.api.v1alpha1.compaction import Schedule, Zone
 from forebay.api.v1alpha1.metadata import Name, Resource, ServiceMetadata
@@ -108,7 +108,7 @@ class ScheduledBackupSpec(Model):
     Copy the ID from the error of the refused backup. Setting it implies `exclusive`. It can stay in the manifest
     afterward, because it permits a takeover only from that owner.
     """
-    retention: BackupRetention = BackupRetention()
+    retention: BackupRetention = default_of(BackupRetention)
     """How many backups are kept, and for how long. Deleting the ScheduledBackup does not delete its backups."""
     retries: Annotated[int, Integer(0, 20, "retries")] = 20
     """Number of times a failed backup is retried, with increasing delays."""

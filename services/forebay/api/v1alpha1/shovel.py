@@ -3,7 +3,7 @@
 from datetime import timedelta
 from typing import Annotated, ClassVar, Literal
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import AtLeastOne, AtMostOne, Distinct, ExactlyOne, NotEqual, Rule, Transition
 from forebay.api.v1alpha1.conduitnode import ResourceUri
 from forebay.api.v1alpha1.metadata import WORD, CertificateSecret, Resource, ServiceMetadata, ServiceName
@@ -362,9 +362,9 @@ class ShovelListeners(Model):
 
     rules: ClassVar[tuple[Rule, ...]] = (NotEqual("health.port", "grpc.port"),)
 
-    grpc: ShovelGrpcListener = ShovelGrpcListener()
+    grpc: ShovelGrpcListener = default_of(ShovelGrpcListener)
     """gRPC API listener, for status and configuration."""
-    health: ShovelHealthListener = ShovelHealthListener()
+    health: ShovelHealthListener = default_of(ShovelHealthListener)
     """Plain HTTP listener for health checks and metrics."""
 
 
@@ -394,7 +394,7 @@ class ShovelSpec(ServiceSpec):
     """Time that a message may wait in the source before the shovel reports that it is lagging."""
     memory: Annotated[int, Size("128MiB", "1TiB")] = 256 * MEBIBYTE
     """Memory limit of the container in Kubernetes. Raise it for messages above 16 MiB."""
-    listeners: ShovelListeners = ShovelListeners()
+    listeners: ShovelListeners = default_of(ShovelListeners)
     """Network listeners."""
     tls: ServerTls | None = None
     """Custom certificate for the gRPC server. If omitted, the operator issues one. Outside Kubernetes, use `--tls`."""

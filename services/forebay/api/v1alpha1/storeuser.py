@@ -5,7 +5,7 @@ from typing import Annotated, ClassVar, Literal
 
 from pydantic import Field
 
-from forebay.api.model import Items, Model
+from forebay.api.model import Items, Model, default_of
 from forebay.api.rules import AtLeastOne, AtMostOne, Distinct, Immutable, Rule, Transition
 from forebay.api.v1alpha1.metadata import Resource, SecretReference, StoreReference
 from forebay.api.v1alpha1.peer_settings import PasswordSource
@@ -196,7 +196,7 @@ class StoreUserSpec(Model):
 
     The management API then requires a tag, and `monitoring` and `administrator` cover all virtual hosts.
     """
-    limits: UserLimits = UserLimits()
+    limits: UserLimits = default_of(UserLimits)
     """Limits on connections and channels. Lowering a limit does not close open connections or channels."""
 
     @property

@@ -7,7 +7,7 @@ from typing import Self
 from rich.filesize import decimal
 from rich.progress import DownloadColumn, Progress, TransferSpeedColumn
 
-from forebay.cli.output import PlainConsole
+from forebay.cli.rich_classes import PlainConsole
 from forebay.cli.terminal import echo
 
 LINE_SECONDS = 5.0

@@ -14,7 +14,8 @@ from forebay.cli.kubectl.primaries import with_current_primaries
 from forebay.cli.kubectl.problems import Problem, problems
 from forebay.cli.kubectl.tree import Branch, find_trees, trees
 from forebay.cli.options import Output
-from forebay.cli.output import PlainConsole, make_table, print_json, stdout
+from forebay.cli.output import make_table, print_json, stdout
+from forebay.cli.rich_classes import PlainConsole
 from forebay.cli.terminal import echo
 from forebay.common.printable import printable_line
 from forebay.hosting.risky_settings import Risk, cluster_risks, summarize

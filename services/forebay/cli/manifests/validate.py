@@ -8,7 +8,7 @@ from pathlib import Path
 from forebay.api import ManifestError, Manifests, Violation, read_files
 from forebay.api.v1alpha1 import ConduitNode
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_table
+from forebay.cli.output import print_json, print_listing
 from forebay.cli.terminal import echo
 from forebay.common.plurals import Count
 from forebay.conduit.specs import multicast_warnings
@@ -52,7 +52,8 @@ def validate_files(files: Sequence[Path], output: Output) -> None:
         print_json({"valid": True, "problems": [], "warnings": warnings, "resources": resources})
     else:
         if identities:
-            print_table(f"{Count(len(identities), 'resource')}, no errors", ("kind", "namespace", "name"), identities)
+            echo(f"{Count(len(identities), 'resource')}, no errors")
+            print_listing(("kind", "namespace", "name"), identities)
         for warning in warnings:
             echo(f"Warning: {warning}", err=True)
 

@@ -14,7 +14,7 @@ from typing import Any
 from forebay.cli.blocking_input import check_readable, in_daemon_thread, open_input, read_input
 from forebay.cli.errors import IncompleteError, InputError
 from forebay.cli.options import Output
-from forebay.cli.output import print_json, print_table
+from forebay.cli.output import print_json, print_listing
 from forebay.cli.store.login import connect
 from forebay.cli.store.progress import showing_progress
 from forebay.cli.terminal import echo
@@ -232,7 +232,7 @@ def _print_outcomes(publisher: Publisher, problem: str, output: Output) -> None:
     if output is Output.JSON:
         print_json(counts | {"publisher": publisher.name, "problem": problem})
     else:
-        print_table("", [f">{name}" for name in counts], [tuple(counts.values())])
+        print_listing([f">{name}" for name in counts], [tuple(counts.values())])
 
 
 def outcome_counts(counts: PublishCounts) -> dict[str, Any]:

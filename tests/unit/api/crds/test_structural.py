@@ -80,6 +80,6 @@ def test_empty_list_is_omitted_from_an_object_default():
 def test_heap_of_a_spark_pod_has_its_released_default_only_in_python(part):
     field = CompactionSpec.model_fields[part]
     schema = field_schema(field, with_defaults=True)
-    assert field.default.memory == 1 << 30
+    assert field.get_default(call_default_factory=True).memory == 1 << 30
     assert "memory" not in schema["default"]
     assert "default" not in schema["properties"]["memory"]
