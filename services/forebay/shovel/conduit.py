@@ -57,6 +57,7 @@ class SubscriptionReader(Source):
         """Acknowledge the last sample of `batch`, and with it all earlier ones."""
         last = batch[-1]
         await self._consumer.ack(last.receipt, last.number - last.receipt.position + 1)
+        await self._consumer.flush()
 
     async def backlog(self) -> int:
         """Return the number of unacknowledged samples in the subscription."""

@@ -187,15 +187,18 @@ async def test_abandoned_send_to_a_thread_reports_only_the_handled_messages_and_
 @pytest.mark.parametrize("count", [1, 2, 3])
 async def test_subscription_source_acknowledges_no_further_than_the_given_samples(count):
     delivery = DurableDelivery("i", 7, b"p", 1, "/a", BODIES[:3])
-    acknowledged = []
+    gathered, acknowledged = [], []
 
     async def read():
         return [delivery]
 
     async def ack(delivery, count=None):
-        acknowledged.extend(delivery.samples[:count])
+        gathered.extend(delivery.samples[:count])
 
-    reader = SubscriptionReader(None, SimpleNamespace(read=read, ack=ack), "archive")
+    async def flush():
+        acknowledged.extend(gathered)
+
+    reader = SubscriptionReader(None, SimpleNamespace(read=read, ack=ack, flush=flush), "archive")
     await reader.ack((await reader.read())[:count])
     assert acknowledged == BODIES[:count]
 

@@ -175,6 +175,7 @@ async def subscribe_durable(
                     if printer.finished or delivery is deliveries[-1]:
                         await consumer.ack(delivery, count)
                         break
+            await consumer.flush()
 
 
 async def _check_subscription(client: ConduitClient, name: str, pattern: str) -> None:

@@ -4,10 +4,12 @@
   ones it already has, and skips them.
 - A subscription that was deleted and created again has a new incarnation ID. Earlier positions do not apply to it.
 - Once the consumer has found the subscription on one of the node's pods, it keeps using that pod.
+- An acknowledgement covers all earlier samples, so only the latest of a quick series is sent.
 """
 
 import asyncio
 import math
+import time
 from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing, nullcontext
@@ -23,14 +25,21 @@ from forebay.client.errors import ClosedError
 from forebay.client.handshake import handshake
 from forebay.client.main_import import check_may_receive
 from forebay.client.retrying import StreamRetry
-from forebay.common.cancellation import clean_up
+from forebay.common.cancellation import clean_up, detach
 from forebay.common.clock import SystemClock
+from forebay.common.ending import hand_over
 from forebay.common.errors import ServiceError
 from forebay.common.grpc.cancellation import cancel_requests, cancellable, failed, raise_if_interrupted
 from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.common.grpc.status import from_rpc_error
+from forebay.common.library_log import LibraryLogger
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
+
+GATHER_SECONDS = 0.05
+"""For how long after the node has confirmed an acknowledgement the following ones are gathered."""
+
+log = LibraryLogger(__name__)
 
 
 class DurableDelivery(NamedTuple):
@@ -103,6 +112,10 @@ class Consumer:
         self._waiting: deque[DurableDelivery] = deque()
         self._reading: asyncio.Task[None] | None = None
         self._stopped = False
+        self._acknowledged = self._confirmed = 0
+        """The highest position whose acknowledgement was gathered, and the highest that the node has confirmed."""
+        self._gathers_until = -math.inf
+        self._sending: asyncio.Future[None] | None = None
 
     async def __aenter__(self) -> Self:
         """Open the stream. Raises `ServiceError` if the subscription does not exist or has a consumer."""
@@ -139,13 +152,24 @@ class Consumer:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._open = False
+        tasks = [task for task in (self._reading, self._sending) if task]
         try:
-            if self._reading:
-                self._reading.cancel()
-                await clean_up(asyncio.gather(self._reading, return_exceptions=True))
+            # The stream is still open, so the next consumer cannot start before these acknowledgements.
+            await self._hand_over()
         finally:
-            if self._call:
-                self._call.cancel()
+            for work in filter(None, (*tasks, self._call)):
+                work.cancel()
+        if tasks:
+            await clean_up(asyncio.gather(*tasks, return_exceptions=True))
+
+    async def _hand_over(self) -> None:
+        """Try for a few seconds to send the gathered acknowledgements."""
+        try:
+            await hand_over(self.flush())
+        finally:
+            if self._acknowledged > self._confirmed:
+                log.warning("acknowledged samples may be delivered again", subscription=self._request.name)
+            self._acknowledged, self._gathers_until = 0, -math.inf
 
     def __aiter__(self) -> Self:
         return self
@@ -190,7 +214,8 @@ class Consumer:
     async def ack(self, delivery: DurableDelivery, count: int | None = None) -> None:
         """Acknowledge a delivery and all earlier ones, and wait until the node has deleted them.
 
-        Each call is a round trip, so for high rates acknowledge only the last delivery that `read` returned.
+        If later deliveries have already arrived, only one call in 50 ms waits. The others return at once, and are sent
+        together within 0.1 s, or when the consumer closes. `flush` waits for them.
 
         Args:
             delivery: The last delivery that has been processed.
@@ -203,10 +228,39 @@ class Consumer:
         count = len(delivery.samples) if count is None else count
         if not 0 <= count <= len(delivery.samples):
             raise ValueError(f"count is {count}: must be between 0 and {len(delivery.samples)}")
-        request = pb.AcknowledgeRequest(
-            name=self._request.name, incarnation=delivery.incarnation, position=delivery.position + count - 1
+        position = delivery.position + count - 1
+        has_backlog = (
+            self._open and delivery.incarnation == self.incarnation and delivery.last_position < self._position
         )
+        if has_backlog and time.monotonic() < self._gathers_until:
+            self._acknowledged = max(self._acknowledged, position)
+            if self._sending is None or self._sending.done():
+                self._sending = detach(self._send_gathered())
+        else:
+            await self._acknowledge(delivery.incarnation, position)
+
+    async def flush(self) -> None:
+        """Wait until the node has deleted all samples that were acknowledged so far.
+
+        Raises:
+            ServiceError: The subscription was deleted or created again, or the call failed permanently.
+        """
+        if self._acknowledged > self._confirmed:
+            await self._acknowledge(self.incarnation, self._acknowledged)
+
+    async def _send_gathered(self) -> None:
+        """Send the gathered acknowledgements if no `ack` does. After a failure, the next `ack` waits, and raises."""
+        while self._acknowledged > self._confirmed:
+            if (seconds := self._gathers_until + GATHER_SECONDS - time.monotonic()) > 0:
+                await asyncio.sleep(seconds)
+            else:
+                await self.flush()
+
+    async def _acknowledge(self, incarnation: str, position: int) -> None:
+        request = pb.AcknowledgeRequest(name=self._request.name, incarnation=incarnation, position=position)
         await self._retry("acknowledging", lambda: self._stub.Acknowledge(request, timeout=TIMEOUT))
+        if incarnation == self.incarnation and position > self._confirmed:
+            self._confirmed, self._gathers_until = position, time.monotonic() + GATHER_SECONDS
 
     async def _fill(self) -> None:
         while self._open and not self._stopped and not self._waiting:
@@ -254,7 +308,8 @@ class Consumer:
             self._call = None
             raise
         if response.incarnation != self.incarnation:
-            self.incarnation, self._position = response.incarnation, 0
+            self.incarnation = response.incarnation
+            self._position = self._acknowledged = self._confirmed = 0
         self.dropped = response.dropped
         for stored in response.deliveries:
             seen = max(0, self._position + 1 - stored.position)

@@ -1,11 +1,14 @@
 """The blocking client for the conduit service."""
 
 import asyncio
+import atexit
 import math
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
+from contextlib import suppress
 from functools import partial
 from typing import Any, Self
+from weakref import WeakSet
 
 from forebay.client.conduitservice import (
     Attachment,
@@ -17,6 +20,7 @@ from forebay.client.conduitservice import (
     Subscription,
 )
 from forebay.client.conduitservice.pods import Pods
+from forebay.client.errors import ClientError
 from forebay.client.secret import mount_of, read_pods
 from forebay.client.sync.background import LOOP, SyncClient
 from forebay.client.sync.callback_thread import CallbackThread
@@ -26,6 +30,8 @@ from forebay.client.sync.unreachable_publishers import UnreachablePublishers
 from forebay.client.sync.wrapping import Receiver, SyncHandle, blocking, listing, opening, refuse_async, without_exit
 from forebay.common.arguments import Directory, Seconds, as_seconds
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+
+_CONSUMERS: WeakSet[Consumer] = WeakSet()
 
 
 class SyncPublisher(SyncHandle[Publisher]):
@@ -124,10 +130,9 @@ class SyncSubscription(SyncHandle[Subscription]):
 class SyncDurableConsumer(SyncHandle[Consumer]):
     """A blocking `Consumer` of a durable subscription. Iterate over it, or call `receive`."""
 
-    ack = blocking(
-        Consumer.ack, "Acknowledge a delivery and all earlier ones, and wait until the node has deleted them."
-    )
+    ack = blocking(Consumer.ack, "Acknowledge a delivery and all earlier ones. See `Consumer.ack`.")
     """Acknowledge a delivery from `receive` or from a `for` loop, and all earlier ones."""
+    flush = blocking(Consumer.flush, "Wait until the node has deleted all samples that were acknowledged so far.")
 
     def __init__(self, target: Consumer, owner: SyncConduitClient) -> None:
         """Wrap the asyncio `Consumer` of a durable subscription for use from blocking code.
@@ -136,6 +141,7 @@ class SyncDurableConsumer(SyncHandle[Consumer]):
         """
         super().__init__(target, owner)
         self._receiver = Receiver(target, target._fill)
+        _CONSUMERS.add(target)
 
     def __iter__(self) -> Iterator[DurableDelivery]:
         return iter(self.receive, None)
@@ -161,6 +167,14 @@ class SyncDurableConsumer(SyncHandle[Consumer]):
     def close(self) -> None:
         """Close the consumer. Unacknowledged samples are delivered to the subscription's next consumer."""
         LOOP.run(partial(_release, self._client, self._target), None)
+
+
+@atexit.register
+def _flush_consumers() -> None:
+    """At program exit, send the gathered acknowledgements of the consumers that were not closed."""
+    with suppress(ClientError):  # A forked process cannot send them, and they belong to its parent.
+        for consumer in list(_CONSUMERS):
+            LOOP.run(consumer._hand_over, None)
 
 
 class SyncResponder(SyncHandle[QueryResponder]):

@@ -141,15 +141,19 @@ async def durable_subscription(world):
         await world.client.delete_subscription("changing")
 
 
-@ROWS.add(Consumer.__aenter__, Consumer.__aexit__, Consumer.__anext__, Consumer.read, Consumer.ack)
+@ROWS.add(Consumer.__aenter__, Consumer.__aexit__, Consumer.__anext__, Consumer.read, Consumer.ack, Consumer.flush)
 async def consumer(world):
     while (await world.client.subscription("kept")).consumed:  # The node may not have seen the last one end.
         pass
     await world.kept.publish([b"17"])
     async with world.client.consume("kept") as consumer:
-        await anext(consumer)
+        first = await anext(consumer)
         await world.kept.publish([b"18"])
-        await consumer.ack((await consumer.read())[-1])
+        last = (await consumer.read())[-1]
+        await consumer.ack(first, 0)
+        await consumer.ack(first)
+        await consumer.flush()
+        await consumer.ack(last)
 
 
 ROWS.single("publisher", Publisher.deliver, [b"17"])

@@ -2,12 +2,14 @@
 
 import asyncio
 import json
+import sys
 from functools import partial
 from pathlib import Path
 
 import pytest
 
 from forebay.client.conduitservice import NotFoundError, Overflow, SamplesLostError, ServiceError
+from forebay.client.conduitservice import consumer as consumer_module
 from forebay.conduit.durable import subscription_log
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import RedisTable
@@ -105,6 +107,49 @@ async def test_a_consumer_that_reconnects_returns_no_sample_twice(client, publis
         await press.start()
         await publisher.publish(numbered(5, 5))
         assert [sample for _, sample in by_position(await take(consumer, 5))] == numbered(5, 5)
+
+
+@pytest.fixture
+async def five_deliveries(client, publisher, monkeypatch):
+    """Store the samples of `numbered(5)` singly, and let a consumer gather acknowledgements until it flushes."""
+    monkeypatch.setattr(consumer_module, "GATHER_SECONDS", 600)
+    for sample in numbered(5):
+        await publisher.deliver([sample], durable=True)
+
+
+@pytest.mark.usefixtures("five_deliveries")
+async def test_gathered_acknowledgements_outlast_a_lost_connection(client, press):
+    async with client.consume("archive") as consumer:
+        for delivery in (await take(consumer, 5))[:3]:
+            await consumer.ack(delivery)
+        assert await backlog(client) == 4
+        await press.stop()
+        await press.start()
+    assert [sample for _, sample in await peek(client, 2)] == numbered(2, 3)
+
+
+BLOCKING_CONSUMER = """
+import os, sys
+from forebay.client.conduitservice import consumer
+from forebay.client.sync import SyncConduitClient
+
+consumer.GATHER_SECONDS = 600
+archive = SyncConduitClient(sys.argv[1]).consume("archive")
+for _ in range(3):
+    archive.ack(archive.receive())
+"""
+
+
+@pytest.mark.usefixtures("five_deliveries")
+@pytest.mark.parametrize(("ending", "left"), [("", 2), ("os._exit(0)", 4), ("archive.flush(); os._exit(0)", 2)])
+async def test_only_a_crash_repeats_the_samples_of_gathered_acknowledgements(client, press, ending, left):
+    async def is_free():
+        return not (await client.subscription("archive")).consumed
+
+    program = await asyncio.create_subprocess_exec(sys.executable, "-c", BLOCKING_CONSUMER + ending, press.address)
+    assert await program.wait() == 0
+    await eventually(is_free)
+    assert [sample for _, sample in await peek(client, left)] == numbered(left, 5 - left)
 
 
 async def test_a_node_with_a_new_uid_adopts_the_subscriptions_of_its_name(client, publisher, press):

@@ -29,6 +29,7 @@ async def read(limit):
 async def test_samples_beyond_the_limit_are_not_acknowledged(consumer):
     await read(3)
     consumer.ack.assert_awaited_once_with(DELIVERIES[1], 1)
+    consumer.flush.assert_awaited_once()
 
 
 async def test_samples_that_cannot_be_printed_are_not_acknowledged(consumer, monkeypatch):
