@@ -31,7 +31,8 @@ measure_published() {
   measure router --rounds 5 --rows release-pool-new release-pool release-pool-4 release-calls-pool release-calls-1024
   measure conduit --rows defaults large round-trip fleet identities
   measure conduit_grpc
-  measure durable_consumer
+  measure conduit_acks
+  measure lines
   measure calls
   measure exchanges
   measure idle

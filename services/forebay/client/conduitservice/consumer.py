@@ -12,7 +12,7 @@ import math
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable
-from contextlib import aclosing, nullcontext
+from contextlib import aclosing, nullcontext, suppress
 from types import TracebackType
 from typing import Any, NamedTuple, Self
 
@@ -176,13 +176,19 @@ class Consumer:
 
     async def __anext__(self) -> DurableDelivery:
         """Wait for the next batch of samples from the durable subscription, and return it."""
-        try:
-            await self._fill()
-        except ClosedError:
-            raise StopAsyncIteration from None
-        if self._stopped:
-            raise StopAsyncIteration
-        return self._waiting.popleft()
+        with suppress(ClosedError):
+            while not self._stopped:
+                if delivery := self._take():
+                    return delivery
+                await self._fill()
+        raise StopAsyncIteration
+
+    def _take(self, *, leaving: int = 0) -> DurableDelivery | None:
+        """Return the next delivery if more than `leaving` have arrived. Any thread may call this."""
+        with suppress(IndexError):
+            if self._open and not self._stopped and len(self._waiting) > leaving:
+                return self._waiting.popleft()
+        return None
 
     def stop(self) -> None:
         """Stop iterating over this consumer's deliveries. Call this on the event loop's thread.
@@ -229,15 +235,21 @@ class Consumer:
         if not 0 <= count <= len(delivery.samples):
             raise ValueError(f"count is {count}: must be between 0 and {len(delivery.samples)}")
         position = delivery.position + count - 1
-        has_backlog = (
-            self._open and delivery.incarnation == self.incarnation and delivery.last_position < self._position
-        )
-        if has_backlog and time.monotonic() < self._gathers_until:
+        if self._may_gather(delivery):
+            self._gather(delivery.incarnation, position)
+        else:
+            await self._acknowledge(delivery.incarnation, position)
+
+    def _may_gather(self, delivery: DurableDelivery) -> bool:
+        """Return whether the acknowledgement of `delivery` need not wait. Any thread may call this."""
+        has_backlog = delivery.incarnation == self.incarnation and delivery.last_position < self._position
+        return has_backlog and self._open and time.monotonic() < self._gathers_until
+
+    def _gather(self, incarnation: str, position: int) -> None:
+        if incarnation == self.incarnation:
             self._acknowledged = max(self._acknowledged, position)
             if self._sending is None or self._sending.done():
                 self._sending = detach(self._send_gathered())
-        else:
-            await self._acknowledge(delivery.incarnation, position)
 
     async def flush(self) -> None:
         """Wait until the node has deleted all samples that were acknowledged so far.
@@ -320,4 +332,4 @@ class Consumer:
                         self.incarnation, position, stored.peer_id, stored.rid, stored.uri, samples, taken_at
                     )
                 )
-                self._position = self._waiting[-1].last_position
+                self._position = position + len(samples) - 1

@@ -130,8 +130,6 @@ class SyncSubscription(SyncHandle[Subscription]):
 class SyncDurableConsumer(SyncHandle[Consumer]):
     """A blocking `Consumer` of a durable subscription. Iterate over it, or call `receive`."""
 
-    ack = blocking(Consumer.ack, "Acknowledge a delivery and all earlier ones. See `Consumer.ack`.")
-    """Acknowledge a delivery from `receive` or from a `for` loop, and all earlier ones."""
     flush = blocking(Consumer.flush, "Wait until the node has deleted all samples that were acknowledged so far.")
 
     def __init__(self, target: Consumer, owner: SyncConduitClient) -> None:
@@ -158,10 +156,20 @@ class SyncDurableConsumer(SyncHandle[Consumer]):
         Raises:
             ServiceError: The subscription was deleted, or the stream failed permanently.
         """
-        return self._receiver.receive(timeout)
+        LOOP.get()  # A forked process must not take its parent's deliveries.
+        # The last delivery goes through the event loop, which then reads ahead.
+        return self._target._take(leaving=1) or self._receiver.receive(timeout)
+
+    def ack(self, delivery: DurableDelivery, count: int | None = None) -> None:
+        """Acknowledge a delivery and all earlier ones. See `Consumer.ack`."""
+        if count is None and self._target._may_gather(delivery):
+            LOOP.get().call_soon_threadsafe(self._target._gather, delivery.incarnation, delivery.last_position)
+        else:
+            self._call(lambda consumer: consumer.ack(delivery, count))
 
     def stop(self) -> None:
         """End the iteration, but keep `ack` working until `close`. Any thread or signal handler may call it."""
+        self._target._stopped = True
         LOOP.get().call_soon_threadsafe(self._target.stop)
 
     def close(self) -> None:

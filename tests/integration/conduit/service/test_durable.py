@@ -10,6 +10,7 @@ import pytest
 
 from forebay.client.conduitservice import NotFoundError, Overflow, SamplesLostError, ServiceError
 from forebay.client.conduitservice import consumer as consumer_module
+from forebay.client.sync import SyncConduitClient
 from forebay.conduit.durable import subscription_log
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import RedisTable
@@ -126,6 +127,18 @@ async def test_gathered_acknowledgements_outlast_a_lost_connection(client, press
         await press.stop()
         await press.start()
     assert [sample for _, sample in await peek(client, 2)] == numbered(2, 3)
+
+
+@pytest.mark.usefixtures("five_deliveries")
+@pytest.mark.parametrize("ending", ["stop", "close"])
+async def test_blocking_consumer_returns_nothing_of_its_backlog_after_its_end(press, ending):
+    def receive():
+        with SyncConduitClient(press.address) as client, client.consume("archive") as consumer:
+            samples = [*consumer.receive().samples, *consumer.receive().samples]
+            getattr(consumer, ending)()
+            return samples, list(consumer)
+
+    assert await asyncio.to_thread(receive) == (numbered(2), [])
 
 
 BLOCKING_CONSUMER = """

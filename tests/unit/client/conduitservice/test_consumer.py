@@ -99,6 +99,17 @@ async def test_flush_sends_the_highest_gathered_position_once(node):
         assert node.acknowledged == [1, 3]
 
 
+async def test_repeated_acknowledgement_does_not_make_later_ones_unconfirmed(node, monkeypatch):
+    async with Consumer(node, "archive") as consumer:
+        first, second, *_, last = await consumer.read()
+        await consumer.ack(first)
+        await consumer.ack(second)
+        monkeypatch.setattr(module, "GATHER_SECONDS", 0)
+        await consumer.ack(last)
+        await consumer.ack(first)
+    assert node.acknowledged == [1, 5, 1, "closed"]
+
+
 async def test_gathered_acknowledgements_are_sent_while_the_program_is_idle(node, monkeypatch):
     monkeypatch.setattr(module, "GATHER_SECONDS", 0.01)
     async with Consumer(node, "archive") as consumer:

@@ -1,6 +1,6 @@
 """The CPU time of a loop that acknowledges each delivery of a durable subscription's backlog.
 
-    make bench NAME=durable_consumer
+    make bench NAME=conduit-acks
 
 It counts the consumer, the node and its Valkey. Each loop must cost at most a tenth of the same loop with a round trip
 for each acknowledgement.
