@@ -23,6 +23,7 @@ class Field(NamedTuple):
 
 ENCODING = Field("encoding", "Body encoding", "Use hex for binary data.", choices=("text", "hex"))
 EXPECTED = Field("expected", "The count of the selected messages", required=True)
+ENDS = Field("ends", "The end of the counted messages")
 BODY = Field("body", "Body", multiline=True)
 
 
@@ -82,6 +83,10 @@ class Form:
     def expected(self) -> int:
         """Return the number of messages that the user has agreed to act on."""
         return self.integer(EXPECTED, 0, 1, 2**64 - 1)
+
+    def ends(self) -> list[int]:
+        """Return the positions at which a queue ended when its messages were counted, if the form has them."""
+        return [Form({ENDS.name: word}).integer(ENDS, 0, 0, 2**64 - 1) for word in self.text(ENDS).split()]
 
     def check_count(self, found: int) -> None:
         """Refuse to act on `found` messages if the user has agreed to fewer."""

@@ -41,6 +41,8 @@ class Counted(NamedTuple):
 
     number: int
     note: str = ""
+    ends: Sequence[int] = ()
+    """The positions at which the queue ended when it was counted. `run` reads them with `Form.ends`."""
 
 
 Outcome = str | Sequence[Section] | Download

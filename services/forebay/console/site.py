@@ -120,7 +120,7 @@ class ConsoleSite:
         form: dict[str, Any] = {"item": item, "kind": KINDS[item.ref.kind], "action": action, "values": values}
         form["subject"] = action.subject and await self._call(item, action.subject, values, read_only=True)
         form["counted"] = None
-        if action.count and submitted:
+        if action.count and (submitted or not action.fields):
             counted = await self._call(item, action.count, values, read_only=True, seconds=ACTION_TIMEOUT)
             if isinstance(counted, Problem):
                 outcome = outcome or counted

@@ -218,7 +218,7 @@ async def test_console_browses_replays_and_purges_the_jobs(server):
             == "Replayed: 2."
         )
         assert await contents(store, "jobs") == [(body, 0) for body in BODIES[:2]]
-        assert await messages.purge(Call(item, session, Form({}))) == "Purged: 2."
+        assert await selected_messages.PURGE.run(Call(item, session, Form({"expected": "2"}))) == "Purged: 2."
         assert await selected_messages.delete(Call(item, session, Form(among | {"expected": "3"}))) == "Deleted: 3."
 
 

@@ -8,10 +8,12 @@ from yarl import URL
 from forebay.client import make_message
 from forebay.client.store.client import Store
 from forebay.client.store.publisher import Publisher
+from forebay.client.store.selector import Selector
 from forebay.common.errors import ForebayError
 from forebay.console.forms import Form
 from forebay.console.kind import Call, Caution
 from forebay.console.kinds import messages, selected_messages
+from forebay.console.kinds.queue import QUEUE
 from forebay.console.kinds.selector_fields import read_selector
 from forebay.console.model import Item
 from forebay.console.session import Session
@@ -19,6 +21,7 @@ from forebay.console.source import Endpoint, Ref
 from forebay.console.widgets import Table
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.monitoring.status_page import Health
+from support.common.eventually import eventually
 from support.store.server import run_store
 
 pytestmark = pytest.mark.slow
@@ -166,6 +169,38 @@ async def test_no_action_exceeds_the_count_that_was_shown(call, store):
         == "Replayed: 1. Not dead letters: 1."
     )
     assert [body for body, _ in await contents(store, "dead")] == [b"b", b"c", b"other"]
+
+
+@pytest.mark.parametrize(
+    ("name", "fields"), [("purge", {}), ("delete-messages", {"key": "dead"}), ("replay", {"to": "jobs"})]
+)
+async def test_messages_that_arrive_after_the_count_are_spared(call, store, name, fields):
+    [action] = (each for each in QUEUE.actions if each.name == name)
+    await store.publish_many(make_message("dead", body) for body in (b"consumed", b"counted"))
+    counted = await action.count(call._replace(form=Form(fields)))
+    assert counted.number == 2
+    await store.get("dead")
+    await store.publish_many(make_message("dead", body) for body in (b"late", b"later"))
+    shown = {"expected": "2", "ends": " ".join(map(str, counted.ends))}
+    assert (await action.run(call._replace(form=Form(fields | shown)))).endswith(": 1.")
+    assert await contents(store, "dead") == [(b"late", 0), (b"later", 0)]
+
+
+async def test_replay_spares_a_job_that_fails_after_the_count(call, store):
+    async def fail(body):
+        await store.publish("dead", body)
+        async with store.consume("dead") as consumer:
+            for delivery in await consumer.read():
+                delivery.reject()
+        await eventually(lambda: store.count_messages("dead", Selector(failed=True)))
+
+    among = {"among": "failed jobs"}
+    await fail(b"counted")
+    counted = await selected_messages.count_replayable(call._replace(form=Form(among)))
+    await store.purge("dead", select=Selector(failed=True))
+    await fail(b"late")
+    shown = {"expected": "1", "ends": " ".join(map(str, counted.ends))}
+    assert await selected_messages.replay(call._replace(form=Form(among | shown))) == "Replayed: 0."
 
 
 def test_selector_takes_the_values_that_the_errors_page_shows():

@@ -288,16 +288,17 @@ async def test_page_says_that_a_selection_pauses_its_updates(page):
     await expect(page.locator("#selected")).to_be_hidden()
 
 
-async def test_purge_requires_typing_the_queue_name_to_confirm(page, store):
+async def test_purge_requires_the_queue_name_and_spares_later_messages(page, store):
     await store.publish("tenant-0002", b"x")
     await page.goto("/r/StoreQueue/default/tenant-0002")
     await act(page, "Purge", confirm="tenant-0003")
     await expect(page.locator("main [role=alert]")).to_contain_text("Nothing was deleted")
     assert (await store.queue("tenant-0002")).status.ready == 1
+    await store.publish("tenant-0002", b"after the count")
     await page.locator("#confirm").fill("tenant-0002")
     await button(page, "Purge").click()
     await expect(page.locator("#notice")).to_have_text("Purged: 1.")
-    assert (await store.queue("tenant-0002")).status.ready == 0
+    assert [each.message.body for each in (await store.get("tenant-0002")).deliveries] == [b"after the count"]
 
 
 async def test_console_replay_requeues_dead_letters_and_leaves_other_messages(page, store):

@@ -25,7 +25,7 @@ from support.common.console import console_session
 from support.common.ports import free_port
 
 pytestmark = pytest.mark.slow
-PURGE = "/r/StoreQueue/default/orders/purge"
+DELETE = "/r/StoreQueue/default/orders/delete"
 
 source, url = console_server.source, console_server.url
 
@@ -43,7 +43,7 @@ async def status(console, method, path, **options):
 
 
 @pytest.mark.quick("/?token=\\xe9", "/static/console.js")
-@pytest.mark.parametrize("path", ["/", "/?token=", "/?token=wrong", "/?token=é", "/static/console.js", PURGE])
+@pytest.mark.parametrize("path", ["/", "/?token=", "/?token=wrong", "/?token=é", "/static/console.js", DELETE])
 async def test_nothing_is_served_without_the_token(url, path):
     async with aiohttp.ClientSession(url.origin()) as session, session.get(path) as response:
         assert response.status == 401
@@ -65,25 +65,25 @@ async def test_request_with_a_foreign_host_header_is_refused(console, host):
 
 @pytest.mark.quick
 async def test_a_form_needs_the_csrf_token_and_the_right_origin(console):
-    assert await status(console, "POST", PURGE, data={"confirm": "orders"}) == 403
-    assert await status(console, "POST", PURGE, json={"confirm": "orders"}) == 415
-    assert (await console.submit(PURGE, csrf="wrong"))[0] == 403
-    code, text = await console.submit(PURGE, confirm="orders")
+    assert await status(console, "POST", DELETE, data={"confirm": "orders"}) == 403
+    assert await status(console, "POST", DELETE, json={"confirm": "orders"}) == 415
+    assert (await console.submit(DELETE, csrf="wrong"))[0] == 403
+    code, text = await console.submit(DELETE, confirm="orders")
     assert (code, "Store gone does not exist" in text) == (400, True)
     console.session.headers["Origin"] = "http://127.0.0.1:1"
-    assert await console.submit(PURGE, confirm="orders") == (403, "The request comes from another site.")
+    assert await console.submit(DELETE, confirm="orders") == (403, "The request comes from another site.")
 
 
 async def test_get_request_does_not_run_a_console_action(console):
-    assert "does not exist" not in await console.text(f"{PURGE}?confirm=orders")
+    assert "does not exist" not in await console.text(f"{DELETE}?confirm=orders")
 
 
 async def test_oversized_form_is_rejected_with_413(console):
     headers = {"Content-Type": "application/x-www-form-urlencoded"}
-    assert await status(console, "POST", PURGE, data=io.BytesIO(b"x" * (MAX_FORM_BYTES + 1)), headers=headers) == 413
+    assert await status(console, "POST", DELETE, data=io.BytesIO(b"x" * (MAX_FORM_BYTES + 1)), headers=headers) == 413
 
 
-@pytest.mark.parametrize("path", ["/static/..%2Fguard.py", "/r/Nothing", "/r/Store/a/b", f"{PURGE}/more", "/%0A"])
+@pytest.mark.parametrize("path", ["/static/..%2Fguard.py", "/r/Nothing", "/r/Store/a/b", f"{DELETE}/more", "/%0A"])
 async def test_unknown_and_path_traversal_urls_return_404(console, path):
     assert await status(console, "GET", URL(path, encoded=True)) == 404
 

@@ -30,13 +30,13 @@ async def test_console_shows_the_access_rule_that_would_allow_a_denied_call(tmp_
         options = ("--tls", tls, "--console", f"127.0.0.1:{busy.getsockname()[1]}")
         async with installation.up(*options), console_session(installation.url) as console:
             await console.sees("/", "orders", '- principal: "node.example" methods: [LifecycleService/ListDetached]')
-            for action, fields in (("publish", {"address": "orders"}), ("purge", {"confirm": "orders"})):
-                status, text = await console.submit(f"/r/StoreQueue/default/orders/{action}", **fields)
-                assert (status, f"methods: [StoreService/{action.title()}]" in text) == (403, True), text
+            for action, method in (("publish", "Publish"), ("purge", "Find")):
+                status, text = await console.submit(f"/r/StoreQueue/default/orders/{action}", address="orders")
+                assert (status, f"methods: [StoreService/{method}]" in text) == (403, True), text
 
             rule = installation.manifests[0]["spec"]["access"][0]
-            rule["methods"] += ["LifecycleService/ListDetached", "StoreService/Purge"]
+            rule["methods"] += ["LifecycleService/ListDetached", "StoreService/Find", "StoreService/DeleteMessages"]
             installation.reload()
             await console.sees("/", "No problems")
-            assert (await console.submit("/r/StoreQueue/default/orders/purge", confirm="orders"))[0] == 200
+            await console.sees("/r/StoreQueue/default/orders/purge", "Selected: 0")
     assert installation.url.partition("token=")[2] not in str(installation.running.entries)

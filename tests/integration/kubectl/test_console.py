@@ -50,7 +50,7 @@ async def test_the_console_uses_the_certificate_and_survives_an_outage(plugin, n
                 await visitor.sees(orders, "Ready 0")
                 assert "Ready 1" in (await visitor.submit(f"{orders}/publish", address="orders"))[1]
                 status, text = await visitor.submit(f"{orders}/purge", confirm="orders")
-                assert (status, f'- principal: "{principal}" methods: [StoreService/Purge]' in text) == (403, True)
+                assert (status, f'- principal: "{principal}" methods: [StoreService/Find]' in text) == (403, True)
             await visitor.sees(orders, "Unreachable", "Ready –")
     finally:
         process.send_signal(signal.SIGTERM)

@@ -36,8 +36,11 @@ class ConsoleClient:
     async def submit(self, path, **fields):
         """Fill in the form of an action. Return the status and the text of the page that follows."""
         async with self.session.get(path) as response:
-            csrf = re.search(r'name="csrf" value="([^"]+)"', await response.text())[1]
-        async with self.session.post(path, data={"csrf": csrf, **fields}) as response:
+            page = await response.text()
+        if response.status != 200:  # It has failed to count the messages.
+            return response.status, text_of(page)
+        hidden = dict(re.findall(r'name="(csrf|expected|ends)" value="([^"]+)"', page))
+        async with self.session.post(path, data=hidden | fields) as response:
             return response.status, text_of(await response.text())
 
 

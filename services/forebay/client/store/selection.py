@@ -153,10 +153,10 @@ class SelectionCalls(TopologyCalls):
             call.cancel()
 
     async def find_steps(
-        self, queue: str, select: Selector | None, position: int, count: int
+        self, queue: str, select: Selector | None, position: int, count: int, ends: Sequence[int] = ()
     ) -> AsyncGenerator[pb.FindResponse]:
         """Search a queue, and yield the response to each call, which may have no match. Internal."""
-        request = pb.FindRequest(queue=as_name("queue", queue), selector=to_proto(select), count=count)
+        request = pb.FindRequest(queue=as_name("queue", queue), selector=to_proto(select), count=count, ends=ends)
         request.position = as_integer("position", position or 0, 0, MAX_UINT64)
         while True:
             response = await self._inspect(lambda stub: stub.Find(request, timeout=TIMEOUT))
@@ -165,10 +165,15 @@ class SelectionCalls(TopologyCalls):
                 return
             request.position, request.ends[:] = response.next, response.ends
 
-    def purge_steps(self, queue: str, select: Selector, *, dry_run: bool = False) -> AsyncGenerator[Progress]:
-        """Delete or count the selected messages, and yield the result of each call. Internal."""
-        request = pb.DeleteMessagesRequest(queue=as_name("queue", queue), selector=to_proto(select), dry_run=dry_run)
-        return self._delete(request)
+    def purge_steps(
+        self, queue: str, select: Selector | None, *, dry_run: bool = False, ends: Sequence[int] = ()
+    ) -> AsyncGenerator[Progress]:
+        """Delete or count the selected messages, and yield the result of each call. Internal.
+
+        The `ends` of an earlier search spare the messages that have arrived since. Only with them may `select` be None.
+        """
+        name, selector = as_name("queue", queue), to_proto(select)
+        return self._delete(pb.DeleteMessagesRequest(queue=name, selector=selector, dry_run=dry_run, ends=ends))
 
     async def _delete(self, request: pb.DeleteMessagesRequest) -> AsyncGenerator[Progress]:
         is_repeatable = request.dry_run or bool(request.taken_ms)
@@ -182,14 +187,23 @@ class SelectionCalls(TopologyCalls):
             request.position, request.ends[:] = response.next, response.ends
 
     def replay_steps(
-        self, queue: str, select: Selector | None, target: PublishTarget, limit: int | None, *, all_queues: bool = False
+        self,
+        queue: str,
+        select: Selector | None,
+        target: PublishTarget,
+        limit: int | None,
+        *,
+        all_queues: bool = False,
+        ends: Sequence[int] = (),
     ) -> AsyncGenerator[Progress]:
         """Replay the selected messages, or all, and yield the result of each batch. Internal."""
         limit = None if limit is None else as_integer("limit", limit, 1, MAX_UINT64)
-        request = pb.ReplayFailedRequest(queue=as_name("queue", queue), selector=to_proto(select), count=limit)
+        request = pb.ReplayFailedRequest(
+            queue=as_name("queue", queue), selector=to_proto(select), count=limit, ends=ends
+        )
         if request.selector.failed and not (target.route() or all_queues):
             return self._replay_failed(request)
-        return self._republish(queue, select, target, limit, all_queues=all_queues)
+        return self._republish(queue, select, target, limit, ends, all_queues=all_queues)
 
     async def _replay_failed(self, request: pb.ReplayFailedRequest) -> AsyncGenerator[Progress]:
         while True:
@@ -203,7 +217,14 @@ class SelectionCalls(TopologyCalls):
             request.position, request.ends[:] = response.next, response.ends
 
     async def _republish(
-        self, queue: str, select: Selector | None, target: PublishTarget, limit: int | None, *, all_queues: bool
+        self,
+        queue: str,
+        select: Selector | None,
+        target: PublishTarget,
+        limit: int | None,
+        ends: Sequence[int],
+        *,
+        all_queues: bool,
     ) -> AsyncGenerator[Progress]:
         failed = bool(select and select.failed)
         delete = partial(self._delete_found, queue, failed=failed)
@@ -215,7 +236,7 @@ class SelectionCalls(TopologyCalls):
         access = nullcontext() if failed or source.declaration.auto_delete else self._exclusive_access(queue)
         settings = PublishSettings(retry_timeout=RETRY_SECONDS, forwarding=True)
         async with access, self.publisher(settings=settings) as publisher:
-            async for response in self.find_steps(queue, select, 0, MAX_COUNT):
+            async for response in self.find_steps(queue, select, 0, MAX_COUNT, ends):
                 usable = [each for each in response.deliveries if target.route() or is_dead_letter(each.message)]
                 if letters := usable[
                     :left

@@ -1,6 +1,7 @@
 """Console page for a Peerfeed. It shows the NNTP peer's backlog, connections, refused articles and dead letters."""
 
 from collections.abc import Iterator
+from itertools import batched
 
 from forebay.client.outfeed.client import OutfeedClient
 from forebay.console.formats import enum_label, format_time
@@ -15,6 +16,7 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.runtime.monitoring.status_page import Health
 
 MAX_DEAD_LETTERS = 1000
+IDS_PER_REPLAY = 10_000
 TOTALS = ("offered", "accepted", "refused", "rejected", "requeued", "expired", "dropped", "dead_lettered")
 REASON = Field("reason", "Reason contains", "Default: any reason.")
 MESSAGE_IDS = Field("ids", "Message IDs", "One per line, in angle brackets. Default: all.", multiline=True)
@@ -115,18 +117,22 @@ async def resume(call: Call) -> str:
 
 async def count_dead_letters(call: Call) -> Counted:
     """Count the dead letters that `replay` would requeue."""
+    return Counted(len(await _selected_ids(call)))
+
+
+async def _selected_ids(call: Call) -> list[str]:
     client, ids = call.session.client(OutfeedClient), call.form.text(MESSAGE_IDS).split()
-    found = 0
-    async for _ in client.dead_letters(call.item.ref.name, *ids, reason=call.form.text(REASON)):
-        found += 1
-    return Counted(found)
+    letters = client.dead_letters(call.item.ref.name, *ids, reason=call.form.text(REASON))
+    return [letter.message_id async for letter in letters if letter.message_id]
 
 
 async def replay(call: Call) -> str:
-    """Requeue a peer's dead letters."""
-    call.form.check_count((await count_dead_letters(call)).number)
-    client, ids = call.session.client(OutfeedClient), call.form.text(MESSAGE_IDS).split()
-    return f"Replayed: {await client.replay(call.item.ref.name, *ids, reason=call.form.text(REASON)):,}."
+    """Requeue a peer's dead letters by their IDs, so that those which arrive meanwhile stay."""
+    ids, client, replayed = await _selected_ids(call), call.session.client(OutfeedClient), 0
+    call.form.check_count(len(ids))
+    for part in batched(ids, IDS_PER_REPLAY, strict=False):
+        replayed += await client.replay(call.item.ref.name, *part, reason=call.form.text(REASON))
+    return f"Replayed: {replayed:,}."
 
 
 def edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:

@@ -28,16 +28,16 @@ from forebay.console.kinds.messages import (
     download,
     errors,
     publish,
-    purge,
     queue_name,
 )
 from forebay.console.kinds.repairs import DELETE_QUEUE
-from forebay.console.kinds.selected_messages import DELETE_SELECTED, TRACE, count_replayable, replay
+from forebay.console.kinds.selected_messages import DELETE_SELECTED, PURGE, TRACE, count_replayable, replay
 from forebay.console.kinds.selector_fields import SELECTOR_FIELDS
 from forebay.console.metrics import Metric
 from forebay.console.model import Item
 from forebay.console.source import Ref
-from forebay.console.widgets import Badge, Cell, Code, Number, Table, counter_facts
+from forebay.console.urls import item_url
+from forebay.console.widgets import Badge, Cell, Code, Link, Number, Table, counter_facts
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.store.queue_depth import total_messages
 from forebay.protocols.store.topics import binding_key
@@ -134,7 +134,7 @@ async def consumers(call: Call) -> Table:
     rows: list[list[Cell]] = [
         [
             consumer.name,
-            consumer.peer,
+            _connection_link(call.item.service, consumer),
             _consumer_state(consumer),
             *(consumer.unacked, consumer.prefetch, consumer.credit, consumer.priority),
             *(consumer.acked, consumer.failed),
@@ -147,6 +147,12 @@ async def consumers(call: Call) -> Table:
     headers = ["Name", "Client", "State", ">Unacked", ">Prefetch", ">Credit", ">Priority"]
     headers += [">Acked", ">Failed", ">Time per message", "Oldest delivery", ">Its age"]
     return Table("Consumers", headers, rows, "No consumer is connected.")
+
+
+def _connection_link(store: Ref, consumer: pb.ConsumerStatus) -> Cell:
+    """Return a link to the table of the Store's connections, narrowed to that of a consumer."""
+    url = f"{item_url(store, **{'connections.q': consumer.connection})}#table-connections"
+    return Link(consumer.peer, url) if consumer.connection else consumer.peer
 
 
 def _consumer_state(consumer: pb.ConsumerStatus) -> Badge:
@@ -225,13 +231,7 @@ QUEUE = Kind(
             count=count_replayable,
         ),
         DELETE_SELECTED,
-        Action(
-            "purge",
-            "Purge",
-            purge,
-            "Permanently delete all messages of this queue, except unacknowledged ones and failed jobs.",
-            destructive=True,
-        ),
+        PURGE,
         DELETE_QUEUE,
     ),
     flow="published",

@@ -6,7 +6,7 @@ from forebay.client.store.client import Store
 from forebay.client.store.tables import CONNECTION_COLUMNS, connection_row
 from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.console.forms import Field, input_text
-from forebay.console.kind import Action, Call
+from forebay.console.kind import Action, Call, Counted
 from forebay.console.kinds.messages import queue_name
 from forebay.console.source import ConsoleError, Ref
 from forebay.console.urls import item_url
@@ -56,8 +56,15 @@ async def delete_binding(call: Call) -> str:
     return "Deleted the binding."
 
 
+async def count_retained(call: Call) -> Counted:
+    """Count the retained MQTT messages that `delete_retained` would delete."""
+    host, listing = call.form.name(HOST) or DEFAULT_HOST, call.session.client(Store).retained(call.form.name(FILTER))
+    return Counted(sum([message.virtual_host == host async for message in listing]))
+
+
 async def delete_retained(call: Call) -> str:
-    """Delete the retained MQTT messages that match the topic filter in the form."""
+    """Delete the retained MQTT messages that match the form's topic filter, unless more match than were counted."""
+    call.form.check_count((await count_retained(call)).number)
     host = call.form.name(HOST) or DEFAULT_HOST
     deleted = await call.session.client(Store).delete_retained(call.form.name(FILTER), virtual_host=host)
     return f"Deleted retained messages: {deleted:,}."
@@ -137,6 +144,7 @@ REPAIR_ACTIONS = (
         delete_retained,
         "Permanently delete the retained MQTT messages that match. Subscribers receive an empty message for each.",
         [FILTER, HOST],
+        count=count_retained,
         destructive=True,
         offered=lambda _: False,
     ),

@@ -1,9 +1,10 @@
-"""Actions on the selected messages of a queue: replay, delete and trace."""
+"""Actions on the selected messages of a queue: replay, delete, purge and trace."""
 
 import asyncio
 import time
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing, suppress
+from functools import partial
 
 from forebay.client.store.client import Store
 from forebay.client.store.replays import is_dead_letter
@@ -30,12 +31,14 @@ async def count_replayable(call: Call) -> Counted:
     select, limit = read_selector(call.form), call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY)
     takes_any = bool(call.form.name(TO_QUEUE) or (select and select.failed))
     found, deadline = 0, time.monotonic() + REPLAY_SECONDS
+    ends: Sequence[int] = ()
     async with aclosing(call.session.client(Store).find_steps(queue_name(call.item), select, 0, MAX_COUNT)) as steps:
         async for step in steps:
+            ends = step.ends
             found += sum(takes_any or is_dead_letter(each.message) for each in step.deliveries)
             if found > limit or (step.next and (found == limit or time.monotonic() > deadline)):
-                return Counted(min(found, limit), "More may match, which this replay leaves.")
-    return Counted(found, "" if found or takes_any else "To select failed jobs, change the field Among.")
+                return Counted(min(found, limit), "More may match, which this replay leaves.", ends)
+    return Counted(found, "" if found or takes_any else "To select failed jobs, change the field Among.", ends)
 
 
 async def replay(call: Call) -> str:
@@ -43,7 +46,7 @@ async def replay(call: Call) -> str:
     select = read_selector(call.form)
     limit, target = call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY), PublishTarget(queue=call.form.name(TO_QUEUE))
     limit = min(limit, call.form.expected())
-    steps = call.session.client(Store).replay_steps(queue_name(call.item), select, target, limit)
+    steps = call.session.client(Store).replay_steps(queue_name(call.item), select, target, limit, ends=call.form.ends())
     done, skipped, is_complete = await _run(steps, "replay", time.monotonic() + REPLAY_SECONDS)
     warning = f" Not dead letters: {skipped:,}." if skipped else ""
     if not is_complete or done == MAX_REPLAY:
@@ -51,13 +54,18 @@ async def replay(call: Call) -> str:
     return (Caution if warning or not done else str)(f"Replayed: {done:,}.{warning}")
 
 
-async def count_deletable(call: Call) -> Counted:
-    """Count the messages that `delete` would delete."""
-    steps = call.session.client(Store).purge_steps(queue_name(call.item), _required_selector(call), dry_run=True)
+async def count_deletable(call: Call, ends: Sequence[int] = (), *, everything: bool = False) -> Counted:
+    """Count the messages before `ends`, by default the queue's present end, that `delete` would delete."""
+    store, name = call.session.client(Store), queue_name(call.item)
+    select = None if everything else _required_selector(call)
+    if not ends:
+        async with aclosing(store.find_steps(name, select, 0, 1)) as search:
+            ends = (await anext(search)).ends
+    steps = store.purge_steps(name, select, dry_run=True, ends=ends)
     found, held, is_complete = await _run(steps, "count", time.monotonic() + REPLAY_SECONDS)
     if not is_complete:
         raise ConsoleError(f"the search takes over {REPLAY_SECONDS:g} s", "Use the command `forebay store purge`.")
-    return Counted(found, _describe_held(held).strip())
+    return Counted(found, _describe_held(held).strip(), ends)
 
 
 def _required_selector(call: Call) -> Selector:
@@ -66,14 +74,16 @@ def _required_selector(call: Call) -> Selector:
     return select
 
 
-async def delete(call: Call) -> str:
-    """Delete the selected messages of a queue, unless there are more than the user has seen counted."""
+async def delete(call: Call, *, everything: bool = False) -> str:
+    """Delete the messages that the user has seen counted. Those that have arrived since stay."""
     deadline = time.monotonic() + REPLAY_SECONDS
-    call.form.check_count((await count_deletable(call)).number)
-    steps = call.session.client(Store).purge_steps(queue_name(call.item), _required_selector(call))
+    counted = await count_deletable(call, call.form.ends(), everything=everything)
+    call.form.check_count(counted.number)  # A consumer may have returned messages, or the queue may be a new one.
+    select = None if everything else _required_selector(call)
+    steps = call.session.client(Store).purge_steps(queue_name(call.item), select, ends=counted.ends)
     done, held, is_complete = await _run(steps, "deletion", deadline)
     warning = _describe_held(held) + ("" if is_complete else " More may match. Delete again.")
-    return (Caution if warning else str)(f"Deleted: {done:,}.{warning}")
+    return (Caution if warning else str)(f"{'Purged' if everything else 'Deleted'}: {done:,}.{warning}")
 
 
 def _describe_held(count: int) -> str:
@@ -131,6 +141,15 @@ DELETE_SELECTED = Action(
     "The others keep their order.",
     SELECTOR_FIELDS,
     count=count_deletable,
+    destructive=True,
+)
+PURGE = Action(
+    "purge",
+    "Purge",
+    partial(delete, everything=True),
+    "Permanently delete the ready and delayed messages of this queue. Failed jobs stay, and so do the messages that "
+    "arrive after the count.",
+    count=partial(count_deletable, everything=True),
     destructive=True,
 )
 TRACE = Action(

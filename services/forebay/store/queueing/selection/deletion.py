@@ -34,7 +34,7 @@ OnDeleted = Callable[[Iterable[pb.Message]], None]
 def checked_matcher(request: pb.DeleteMessagesRequest, is_visible: Visibility = None) -> Matcher:
     """Return the matcher of a request. Raises `InvalidArgumentError` if the request is invalid."""
     matcher = Matcher(request.selector, is_visible)
-    if matcher.is_empty:
+    if matcher.is_empty and not request.ends:
         raise invalid_field("selector", "is empty: select the messages, or call Purge to delete all")
     check_length("taken_ms", request.taken_ms)
     return matcher
@@ -47,7 +47,7 @@ async def delete(
     spec = live.core.spec
     if spec.implementation != BUILT_IN:
         raise FailedPreconditionError(
-            f"queue {spec.name} has its own storage, which deletes no single messages: purge it"
+            f"queue {spec.name} has its own storage, which deletes no single messages: use `forebay store purge`"
         )
     response, times = pb.DeleteMessagesResponse(ends=search.ends), frozenset(request.taken_ms)
     async for page in _joined(search.pages(), live):
