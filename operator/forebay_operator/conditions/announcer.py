@@ -35,9 +35,11 @@ def announcer_summary(announcer: Body, views: Sequence[PodView]) -> Body:
 
 
 def forwarders_text(forwarders: Sequence[announcer_pb2.Forwarder]) -> str:
-    """Return the numbers of enabled and of all forwarders (upstream trackers) as text, such as `2/3`."""
-    enabled = sum(forwarder.condition == announcer_pb2.FORWARDER_CONDITION_ENABLED for forwarder in forwarders)
-    return f"{enabled}/{len(forwarders)}"
+    """Return the numbers of working and of all forwarders (upstream trackers) as text, such as `2/3`."""
+    enabled = (
+        forwarder for forwarder in forwarders if forwarder.condition == announcer_pb2.FORWARDER_CONDITION_ENABLED
+    )
+    return f"{sum(not forwarder.failing for forwarder in enabled)}/{len(forwarders)}"
 
 
 announcer_status = partial(service_status, announcer_summary)

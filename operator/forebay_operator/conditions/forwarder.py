@@ -62,6 +62,8 @@ def forwarder_summary(forwarder: Body, found: Sequence[pb.Forwarder]) -> Body:
         return previous_fields(forwarder, SUMMARY_FIELDS)
     reported = found[0]
     summary: Body = {"state": STATES[reported.condition]} if reported.condition in STATES else {}
+    if reported.failing:
+        summary["state"] = "Failing"
     summary["answers"] = rounded(reported.answers)
     if reported.HasField("mean_response"):
         summary["meanMilliseconds"] = rounded(round(reported.mean_response * 1000))

@@ -102,6 +102,7 @@ def forwarder(status: ForwarderStatus, wall: float) -> pb.Forwarder:
         isolated=status.is_isolated,
         held=status.held,
         warning=status.warning,
+        failing=status.is_failing,
     )
 
 

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:62b2a7c91d1ebbdd3a146215e71347290f7696a57a20e12691add94d42be8077
+    forebay.dev/checksum: sha256:ec1f0c1eaa0c994ecf3d50ebf2dab15b0cc034e494ca7d8821be04bd46325421
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -43,7 +43,7 @@ spec:
       jsonPath: .status.peers
     - name: Forwarders
       type: string
-      description: Enabled Forwarders / total Forwarders
+      description: Working Forwarders / total Forwarders
       jsonPath: .status.forwarders
       priority: 1
     - name: Queued
@@ -2127,7 +2127,7 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               forwarders:
-                description: Enabled Forwarders and total Forwarders, e.g. 2/3.
+                description: Working Forwarders and total Forwarders, e.g. 2/3.
                 type: string
                 maxLength: 32
                 x-kubernetes-validations:

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c86358e7f782398c292f8b2c7349286b222e34c0cc8a56375f5f6f68244970be
+    forebay.dev/checksum: sha256:edbee12a00b44a4e5ee750713cbc251b277857b4a6ef1d16c8c3e1521837be2d
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -246,12 +246,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               state:
-                description: State of forwarding to this tracker. Announces are forwarded only in the state `Enabled`. `Suspended`
-                  ends after a timeout. `Disabled` ends when the forwarder is enabled through the API or its spec changes.
-                  `Paused` ends when `spec.pause` is cleared.
+                description: State of forwarding to this tracker. Announces are forwarded only in the states `Enabled` and
+                  `Failing`. `Failing` ends when an announce succeeds. `Suspended` ends after a timeout. `Disabled` ends when
+                  the forwarder is enabled through the API or its spec changes. `Paused` ends when `spec.pause` is cleared.
                 type: string
                 enum:
                 - Enabled
+                - Failing
                 - Suspended
                 - Disabled
                 - Paused

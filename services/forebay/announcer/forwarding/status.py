@@ -84,6 +84,8 @@ class ForwarderStatus:
     """Number of jobs that wait outside the main queue because this upstream tracker is slow or suspended."""
     warning: str = ""
     """The `warning message` of the last response."""
+    is_failing: bool = False
+    """Whether it is enabled, but the tracker has not proved since its last error that it works."""
 
 
 def queue_status(dispatcher: Dispatcher, workers: int, now: float) -> QueueStatus:
@@ -135,4 +137,5 @@ def _forwarder(dispatcher: Dispatcher, state: ForwarderState, now: float) -> For
         is_isolated=not state.disabled and dispatcher.forwarders.isolation.applies_to(state.timer),
         held=dispatcher.jobs.held.count(state.name),
         warning=state.warning,
+        is_failing=not blocked and state.unresolved_error is not None,
     )

@@ -182,7 +182,7 @@ PRESENTATIONS: dict[type[Resource], Presentation] = {
         (
             status_column("Torrents", "torrents", "Number of torrents with at least one peer"),
             status_column("Peers", "peers", "Number of peers across all torrents"),
-            wide(status_column("Forwarders", "forwarders", "Enabled Forwarders / total Forwarders", "string")),
+            wide(status_column("Forwarders", "forwarders", "Working Forwarders / total Forwarders", "string")),
             wide(status_column("Queued", "queued", "Number of jobs waiting for a worker")),
             wide(status_column("Fill", "fill", "Job queue utilization in percent")),
         ),

@@ -242,7 +242,7 @@ class AnnouncerStatus(ServiceStatus):
     torrents: Count | None = None
     """Number of torrents with at least one peer. Rounded to two significant digits."""
     forwarders: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "enabled/total, e.g. 2/3", max_length=32)] | None = None
-    """Enabled Forwarders and total Forwarders, e.g. 2/3."""
+    """Working Forwarders and total Forwarders, e.g. 2/3."""
     queued: Count | None = None
     """Number of announces that wait to be forwarded to upstream trackers. Rounded to two significant digits."""
     fill: Annotated[int, Integer(0, 100, "%")] | None = None
@@ -252,9 +252,10 @@ class AnnouncerStatus(ServiceStatus):
 class ForwarderStatus(Status):
     """Observed state of a Forwarder."""
 
-    state: Literal["Enabled", "Suspended", "Disabled", "Paused"] | None = None
-    """State of forwarding to this tracker. Announces are forwarded only in the state `Enabled`.
+    state: Literal["Enabled", "Failing", "Suspended", "Disabled", "Paused"] | None = None
+    """State of forwarding to this tracker. Announces are forwarded only in the states `Enabled` and `Failing`.
 
+    `Failing` ends when an announce succeeds.
     `Suspended` ends after a timeout. `Disabled` ends when the forwarder is enabled through the API or its spec changes.
     `Paused` ends when `spec.pause` is cleared.
     """

@@ -160,7 +160,7 @@ def forwarder_row(forwarder: pb.Forwarder) -> tuple[object, ...]:
         reason = f"{forwarder.last_error}, {forwarder.since_last_error:.0f} s ago"
     if forwarder.warning:
         reason = "; ".join(filter(None, (reason, f"warning: {forwarder.warning}")))
-    condition = enum_name(_CONDITION, forwarder.condition)
+    condition = "failing" if forwarder.failing else enum_name(_CONDITION, forwarder.condition)
     return (forwarder.name, forwarder.tracker, condition, forwarder.answers, mean, forwarder.failures, success, reason)
 
 

@@ -38,6 +38,8 @@ def forwarder_item(announcer: Ref, status: pb.Forwarder) -> Item:
     is_enabled = status.condition == pb.FORWARDER_CONDITION_ENABLED
     health = Health.OK if is_enabled else BLOCKED.get(status.condition, Health.IDLE)
     state = enum_label(pb.ForwarderCondition, status.condition)
+    if status.failing:
+        health, state = Health.FAILED, "failing"
     return Item(announcer.sibling(FORWARDER.name, status.name), health, state, values, status)
 
 

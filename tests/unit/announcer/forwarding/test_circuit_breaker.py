@@ -10,7 +10,11 @@ from forebay.announcer.forwarding.forwarder_log import ForwarderLog
 from forebay.announcer.forwarding.forwarders import ForwarderCondition, ForwarderState, LastError
 from forebay.announcer.forwarding.job import Job
 from forebay.announcer.forwarding.outcome import FailureCause
+from forebay.announcer.messages import forwarder
 from forebay.announcer.service import degradations
+from forebay.cli.announcer.views import forwarder_row
+from forebay.console.kinds.announcer import forwarder_item
+from forebay.console.source import Ref
 from support.announcer.dispatcher_harness import DispatcherHarness, announce, failure, spec
 
 ENABLED, SUSPENDED, DISABLED = ForwarderCondition
@@ -172,8 +176,12 @@ async def test_enabled_tracker_is_degraded_until_an_announce_succeeds(make_track
     state.enable()
     (found,) = degradations(tracker)
     assert outcome.reason in found.message
+    reported = forwarder(tracker.forwarders()[0], 0.0)
+    assert "failing" in forwarder_row(reported)
+    assert forwarder_item(Ref("Announcer", "n", "main"), reported).state == "failing"
     state.times.add(0.1, 1800, 1001.0)
     assert not degradations(tracker)
+    assert not tracker.forwarders()[0].is_failing
 
 
 def test_one_refused_torrent_does_not_degrade_a_working_tracker():

@@ -102,6 +102,12 @@ def test_forwarder_whose_announces_are_refused_is_degraded():
     assert "Degraded" not in [each["type"] for each in forwarder_status(EAST, [answer], NOW)["conditions"]]
 
 
+def test_failing_forwarder_has_the_same_state_as_in_the_command():
+    report = forwarder_report(WEST)
+    report.failing = True
+    assert forwarder_status(WEST, [applied_view(report)], NOW)["state"] == "Failing"
+
+
 def test_paused_forwarder_is_neither_disabled_nor_suspended():
     status = forwarder_status(WEST, [applied_view(forwarder_report(WEST, PAUSED))], NOW)
     assert [each["status"] for each in status["conditions"]] == ["True", "False", "False"]

@@ -130,7 +130,7 @@ class ListForwardersRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class Forwarder(_message.Message):
-    __slots__ = ("name", "tracker", "condition", "cause", "reason", "suspended_for", "failures", "mean_response", "answers", "last_interval", "since_last_answer", "last_answer_time", "last_error", "last_error_cause", "since_last_error", "errors", "isolated", "held", "warning")
+    __slots__ = ("name", "tracker", "condition", "cause", "reason", "suspended_for", "failures", "mean_response", "answers", "last_interval", "since_last_answer", "last_answer_time", "last_error", "last_error_cause", "since_last_error", "errors", "isolated", "held", "warning", "failing")
     NAME_FIELD_NUMBER: _ClassVar[int]
     TRACKER_FIELD_NUMBER: _ClassVar[int]
     CONDITION_FIELD_NUMBER: _ClassVar[int]
@@ -150,6 +150,7 @@ class Forwarder(_message.Message):
     ISOLATED_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
     WARNING_FIELD_NUMBER: _ClassVar[int]
+    FAILING_FIELD_NUMBER: _ClassVar[int]
     name: str
     tracker: str
     condition: ForwarderCondition
@@ -169,7 +170,8 @@ class Forwarder(_message.Message):
     isolated: bool
     held: int
     warning: str
-    def __init__(self, name: _Optional[str] = ..., tracker: _Optional[str] = ..., condition: _Optional[_Union[ForwarderCondition, str]] = ..., cause: _Optional[str] = ..., reason: _Optional[str] = ..., suspended_for: _Optional[float] = ..., failures: _Optional[int] = ..., mean_response: _Optional[float] = ..., answers: _Optional[int] = ..., last_interval: _Optional[float] = ..., since_last_answer: _Optional[float] = ..., last_answer_time: _Optional[float] = ..., last_error: _Optional[str] = ..., last_error_cause: _Optional[str] = ..., since_last_error: _Optional[float] = ..., errors: _Optional[int] = ..., isolated: _Optional[bool] = ..., held: _Optional[int] = ..., warning: _Optional[str] = ...) -> None: ...
+    failing: bool
+    def __init__(self, name: _Optional[str] = ..., tracker: _Optional[str] = ..., condition: _Optional[_Union[ForwarderCondition, str]] = ..., cause: _Optional[str] = ..., reason: _Optional[str] = ..., suspended_for: _Optional[float] = ..., failures: _Optional[int] = ..., mean_response: _Optional[float] = ..., answers: _Optional[int] = ..., last_interval: _Optional[float] = ..., since_last_answer: _Optional[float] = ..., last_answer_time: _Optional[float] = ..., last_error: _Optional[str] = ..., last_error_cause: _Optional[str] = ..., since_last_error: _Optional[float] = ..., errors: _Optional[int] = ..., isolated: _Optional[bool] = ..., held: _Optional[int] = ..., warning: _Optional[str] = ..., failing: _Optional[bool] = ...) -> None: ...
 
 class ListForwardersResponse(_message.Message):
     __slots__ = ("forwarders",)
