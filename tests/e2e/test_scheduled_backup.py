@@ -102,4 +102,4 @@ async def test_deleted_namespace_returns_from_its_bucket_with_one_apply(
         status = team.get("scheduledbackup", name)["status"]
         assert status["lastRun"]["figures"]["deleted"] == 0
         assert status["lastBackup"]["location"] == f"s3://{BUCKET}/{name}"
-    assert "Restored" in condition(team.get("store", "main"), "Degraded")["message"]
+    assert "Restored" in str(condition(team.get("store", "main"), "Degraded"))

@@ -67,6 +67,6 @@ async def test_worker_processes_the_jobs_of_a_team_while_it_has_a_grant(
                 await store.get("shop.orders")
             owner.delete("secret/tasks-store-config")
             owner.cluster("annotate", "store/tasks", "forebay.dev/paused-", "-n", OWNER)
-            until(lambda: "GrantRevoked" in condition(owner.get("store", "tasks"), "Degraded").get("message", ""))
+            until(lambda: "GrantRevoked" in str(condition(owner.get("store", "tasks"), "Degraded")))
             set_grants([GRANT], "Applied")
             assert [each.message.body for each in await store.get("shop.orders")] == [b"kept"]

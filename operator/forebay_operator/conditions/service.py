@@ -186,9 +186,8 @@ def degraded(views: Sequence[PodView]) -> ConditionState:
     if not found:
         return ConditionState(FALSE, "AsExpected", "no problems reported")
     reason = next(iter(found))
-    return ConditionState(
-        TRUE, reason, "; ".join(f"{cause}: {join_names([*messages])}" for cause, messages in found.items())
-    )
+    message = "; ".join(f"{cause}: {join_names([*messages])}" for cause, messages in found.items())
+    return ConditionState(TRUE, reason, message.removeprefix(f"{reason}: "))
 
 
 def with_warnings(resource: Body, status: Body, warnings: Sequence[ResourceIssue], now: datetime) -> Body:
@@ -201,6 +200,7 @@ def with_warnings(resource: Body, status: Body, warnings: Sequence[ResourceIssue
         # What the pods report, such as data loss, is more urgent.
         reason = reported.reason
         messages.insert(0, reported.message)
+    messages[0] = messages[0].removeprefix(f"{reason}: ")
     # The transition time comes from the stored status, which already includes the warnings.
     stored = [entry for entry in conditions_of(resource) if entry["type"] == "Degraded"]
     merged = set_condition(

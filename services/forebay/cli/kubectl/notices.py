@@ -13,7 +13,7 @@ from forebay.api.spill_usage import FILLING_REASON
 from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.kubectl import Kubectl
 from forebay.cli.kubectl.objects import TRUE, Object, parse_time
-from forebay.cli.kubectl.problems import NEXT_REASON, OPERATOR, Problem, problems
+from forebay.cli.kubectl.problems import OPERATOR, Problem, problems, without_causes
 from forebay.cli.kubectl.tree import Branch
 
 ROLLOUT_REASONS = frozenset({"MirrorsMissing", "NotFollowing", "PodMissing", "ServiceUnreachable", "Starting"})
@@ -99,12 +99,8 @@ def _beyond_rollout(problem: Problem) -> Iterator[Problem]:
     if condition.type != "Degraded":
         if condition.reason not in ROLLOUT_REASONS:
             yield problem
-    elif kept := [part for part in NEXT_REASON.split(condition.message) if _reason(part) not in ROLLOUT_REASONS]:
-        yield problem._replace(condition=replace(condition, reason=_reason(kept[0]), message="; ".join(kept)))
-
-
-def _reason(part: str) -> str:
-    return part.partition(":")[0]
+    else:
+        yield from (problem._replace(condition=rest) for rest in without_causes(condition, ROLLOUT_REASONS))
 
 
 def _progress_time(branch: Branch, now: datetime) -> timedelta:

@@ -40,7 +40,7 @@ DETAILED_BY = {
 Each of those is a pair of resource kind and condition type. The table keeps one fault from being shown twice.
 """
 NEXT_REASON = re.compile(r"; (?=[A-Z][a-z]+[A-Za-z]*: )")
-"""A regex that splits the message of a Degraded condition into its parts. Each part is `Reason: text`."""
+"""A regex that splits the message of a Degraded condition into its parts. All but the first are `Reason: text`."""
 OPERATOR = "app.kubernetes.io/name=forebay-operator"
 
 
@@ -92,18 +92,19 @@ def distinct_conditions(branch: Branch, spill: Branch | None = None) -> Iterator
     shown = {(item.resource.kind, found.type) for item in related for found in _unhealthy_conditions(item.resource)}
     for condition in _unhealthy_conditions(branch.resource):
         if condition.type == "Degraded":
-            yield from _without_repeats(condition, shown)
+            ready = branch.resource.ready
+            if ready.status == TRUE or condition.message != ready.message:
+                yield from without_causes(condition, [key for key, others in DETAILED_BY.items() if others & shown])
         elif not _is_consequence(condition, branch.resource):
             yield condition
 
 
-def _without_repeats(degraded: Condition, shown: Collection[tuple[str, str]]) -> Iterator[Condition]:
-    parts = NEXT_REASON.split(degraded.message)
-    kept = [part for part in parts if DETAILED_BY.get(part.partition(":")[0], set()).isdisjoint(shown)]
-    if kept == parts:
-        yield degraded
-    elif kept:
-        yield replace(degraded, reason=kept[0].partition(":")[0], message="; ".join(kept))
+def without_causes(degraded: Condition, reasons: Collection[str]) -> Iterator[Condition]:
+    """Yield a Degraded condition without the causes whose reasons are listed, unless none remains."""
+    parts = NEXT_REASON.split(f"{degraded.reason}: {degraded.message.removeprefix(f'{degraded.reason}: ')}")
+    if kept := [part for part in parts if part.partition(":")[0] not in reasons]:
+        reason, _, message = "; ".join(kept).partition(": ")
+        yield replace(degraded, reason=reason, message=message)
 
 
 def _is_consequence(condition: Condition, resource: Resource) -> bool:

@@ -47,7 +47,7 @@ def test_rollout_hides_no_other_problem(capsys):
     degraded = condition("Degraded", "True", "NotFollowing", "NotFollowing: UNAVAILABLE; MessagesLost: 3")
     _, crash, loss = printed(capsys, UNREACHABLE, degraded, ROLLING, containerStatuses=waiting("CrashLoopBackOff"))
     assert "CrashLoopBackOff" in crash
-    assert loss == "Store/shop: Degraded is True (MessagesLost): MessagesLost: 3"
+    assert loss == "Store/shop: Degraded is True (MessagesLost): 3"
 
 
 def test_stuck_rollout_shows_its_errors(capsys):

@@ -55,7 +55,7 @@ def test_refused_login_is_one_problem_and_other_problems_of_the_outfeed_remain()
     hub = outfeed("hub", READY, condition("Degraded", "True", "LoginRefused", message))
     found = problems([Branch(hub, children=[Branch(west)])])
     assert [(each.title, each.condition.reason, each.condition.message) for each in found] == [
-        ("Outfeed/hub", "DiskFull", "DiskFull: new articles are refused"),
+        ("Outfeed/hub", "DiskFull", "new articles are refused"),
         ("Peerfeed/west", "LoginRefused", "481 no; fix spec.auth"),
     ]
 
@@ -105,6 +105,13 @@ def test_pending_change_of_a_paused_resource_is_not_a_separate_problem():
 def test_unreconciled_resource_suggests_checking_the_operator_pods():
     [(_, _, step)] = problems_of(resource("Spill", "main"))
     assert step == "kubectl get pods --all-namespaces --selector=app.kubernetes.io/name=forebay-operator"
+
+
+def test_cause_that_two_conditions_share_is_reported_once():
+    both = [
+        condition(kind, status, "RunFailed", "no space") for kind, status in (("Ready", "False"), ("Degraded", "True"))
+    ]
+    assert len(problems_of(outfeed("hub", *both))) == 1
 
 
 def test_degraded_service_is_reported_as_a_problem():

@@ -12,21 +12,19 @@ def test_degraded_is_true_with_the_reason_that_the_service_reports():
     assert degraded([view(degradations=[SPILL_UNAVAILABLE])]) == (
         "True",
         "SpillUnavailable",
-        "SpillUnavailable: Redis is away",
+        "Redis is away",
     )
 
 
 def test_degraded_lists_all_problems_and_uses_the_first_as_its_reason():
     full = Degradation("DiskFull", "free space")
     verdict = degraded([view(degradations=[SPILL_UNAVAILABLE, full]), view(degradations=[SPILL_UNAVAILABLE])])
-    assert verdict[1:] == ("SpillUnavailable", "SpillUnavailable: Redis is away; DiskFull: free space")
+    assert verdict[1:] == ("SpillUnavailable", "Redis is away; DiskFull: free space")
 
 
 def test_degraded_message_names_the_first_five_affected_children():
     disabled = [Degradation("ForwarderDisabled", "it is away", "Forwarder", f"f{number}") for number in range(7)]
-    message = (
-        "ForwarderDisabled: f0: it is away, f1: it is away, f2: it is away, f3: it is away, f4: it is away and 2 more"
-    )
+    message = "f0: it is away, f1: it is away, f2: it is away, f3: it is away, f4: it is away and 2 more"
     assert degraded([view(degradations=disabled)]) == ("True", "ForwarderDisabled", message)
 
 

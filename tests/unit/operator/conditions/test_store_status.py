@@ -147,7 +147,7 @@ def test_a_store_without_all_its_mirrors_is_degraded():
     copy, primary = mirrored("main-store-1", "main-store-2")
     views = (copy, replace(primary, degradations=(missing,)))
     verdict = condition_of(store_status(MIRRORED, three_replicas(), views, 7, NOW), "Degraded")
-    assert verdict == ("True", "MirrorsMissing", f"MirrorsMissing: {missing.message}")
+    assert verdict == ("True", "MirrorsMissing", missing.message)
 
 
 def test_store_and_queue_statuses_match_their_schemas():
