@@ -111,6 +111,12 @@ class Snapshot:
         children = {item.ref for item in self.items.values() if item.owner == service}
         return [problem for problem in self.problems if problem.ref in children]
 
+    def problems_of_spill(self, item: Item) -> list[Problem]:
+        """Return the problems of the Spill that a service, or the service of a part, depends on."""
+        service = self.items.get(item.service)
+        name = service.spec("spillRef", "name") if service else ""
+        return [problem for problem in self.problems if name and problem.ref == item.ref.sibling("Spill", name)]
+
     def of(self, kind: str, owner: Ref | None = None) -> list[Item]:
         """Return all displayed objects of one kind, such as queues. With `owner`, return only those in that service."""
         return [item for item in self.items.values() if item.ref.kind == kind and owner in (None, item.owner)]

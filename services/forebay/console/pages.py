@@ -8,7 +8,7 @@ from forebay.console.metrics import SPANS, History
 from forebay.console.model import Item, Snapshot, severity, urgency
 from forebay.console.source import Problem
 from forebay.console.urls import item_url
-from forebay.console.widgets import Badge, Cell, Facts, Link, Number, Section, Table, badge_of, link_to
+from forebay.console.widgets import Badge, Cell, Facts, Link, Number, Prose, Section, Table, badge_of, link_to
 from forebay.runtime.monitoring.status_page import Health
 
 
@@ -65,8 +65,8 @@ def problem_table(snapshot: Snapshot) -> Table:
         [
             subject(problem, snapshot),
             Badge(problem.reason, problem.health),
-            problem.message,
-            f"{problem.remedy} {problem.snippet}".strip(),
+            Prose(problem.message),
+            Prose(f"{problem.remedy} {problem.snippet}".strip()),
         ]
         for problem in snapshot.problems
     ]
@@ -104,7 +104,7 @@ def item_details(item: Item, kind: Kind) -> list[Section]:
         ]
         sections.append(Table("Pods", ["Pod", "State", ">Restarts"], pods))
     if item.resource and (conditions := item.resource.status.get("conditions")):
-        rows = [[entry.get(key, "") for key in ("type", "status", "reason", "message")] for entry in conditions]
+        rows = [[Prose(entry.get(key, "")) for key in ("type", "status", "reason", "message")] for entry in conditions]
         sections.append(Table("Conditions", ["Type", "Status", "Reason", "Message"], rows))
     return sections
 

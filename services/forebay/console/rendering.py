@@ -1,6 +1,7 @@
 """Renders templates, and loads the static files."""
 
 import hashlib
+import re
 from importlib.resources import files
 from typing import NamedTuple
 
@@ -54,5 +55,6 @@ def make_environment() -> jinja2.Environment:
         finalize=lambda value: printable_text(value) if type(value) is str else value,
     )
     environment.filters |= {"number": format_number, "line": printable_line, "type": lambda value: type(value).__name__}
+    environment.filters["code_spans"] = lambda text: re.split(r"`([^`]+)`", text)
     environment.globals |= {"item_url": item_url, "list_url": list_url, "subject": subject, "box_size": (WIDTH, HEIGHT)}
     return environment

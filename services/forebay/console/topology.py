@@ -86,7 +86,8 @@ def _graph(snapshot: Snapshot, kinds: Mapping[str, Kind]) -> tuple[dict[Ref, Nod
     for owner, children in families.items():
         assert owner is not None  # noqa: S101 - removed above
         kind = kinds[children[0].ref.kind]
-        children.sort(key=lambda item: (urgency(item), item.ref not in linked, not any(item.values.values())))
+        children.sort(key=lambda item: (item.ref not in linked, not any(item.values.values())))
+        children.sort(key=lambda item: (urgency(item), item.state != "paused"))
         shown = children if len(children) <= MAX_CHILDREN else children[: MAX_CHILDREN - 1]
         for child in sorted(shown, key=lambda item: item.ref):
             nodes[child.ref] = _node(child, kind)

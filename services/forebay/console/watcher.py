@@ -1,6 +1,7 @@
 """Polls one service."""
 
 import asyncio
+import re
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
@@ -56,6 +57,14 @@ REMEDIES = {
     "SpillUnavailable": "Check that Redis is running, is reachable and has free memory.",
 }
 """Advice to show for a problem, by its reason. It covers the problems whose own message has no remedy."""
+TABLES = {
+    "forebay conduit subscriptions list": "Subscriptions",
+    "forebay outfeed refusals": "Refusals",
+    "forebay router alarms": "Alarms",
+    "forebay store bindings": "Bindings",
+    "forebay store queue": "Blocked ordering keys",
+}
+"""The commands that problems recommend, each with the console's table that shows the same."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -210,6 +219,10 @@ def adopt_state(service: Item, status: config_pb2.GetStatusResponse) -> None:
         service.health = Health.OK
 
 
+def _as_table(command: re.Match[str]) -> str:
+    return f"the table {TABLES[command[1]]}" if command[1] in TABLES else command[0]
+
+
 def status_problems(service: Ref, status: config_pb2.GetStatusResponse) -> list[Problem]:
     """Convert a service's status response to the problems that the console shows.
 
@@ -220,7 +233,7 @@ def status_problems(service: Ref, status: config_pb2.GetStatusResponse) -> list[
             service.sibling(entry.kind, entry.name) if entry.kind not in ("", service.kind) else service,
             Health.FAILED if entry.reason in OUTAGES else Health.WARNING,
             entry.reason,
-            entry.message,
+            re.sub(r"`([^`]+)`", _as_table, entry.message),
             REMEDIES.get(entry.reason, ""),
         )
         for entry in (*status.degradations, *status.warnings)

@@ -45,6 +45,12 @@ class Code(NamedTuple):
         return self.text
 
 
+class Prose(str):
+    """A message in which backticks enclose commands and names."""
+
+    __slots__ = ()
+
+
 Cell = str | int | Number | Link | Badge | Code
 
 

@@ -13,6 +13,7 @@ from forebay.api.v1alpha1 import AccessRule, Router
 from forebay.common.clock import Clock
 from forebay.common.errors import CertificateError, FieldViolation
 from forebay.common.network.address import Address, with_alias
+from forebay.pb.router.v1.router_pb2 import SEVERITY_ERROR
 from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, ALARM_RECIPIENT_STALLED
 from forebay.router.configuration import RouterEnvironment, Selection, select
 from forebay.router.links.settings import LinksSettings
@@ -33,8 +34,8 @@ from forebay.spill.service import SpillingService
 
 GROUP_LOSS_SECONDS = 300.0
 """Time for which the router stays degraded after a group message was lost."""
-MAX_NAMED_PAUSES = 3
-"""Maximum number of alarms about paused senders that the Router's status message describes in detail."""
+MAX_NAMED_ALARMS = 3
+"""Maximum number of alarms about paused senders, and of errors, that the Router's status message names."""
 
 
 class RouterService(SpillingService[Router, Selection]):
@@ -207,8 +208,10 @@ class RouterService(SpillingService[Router, Selection]):
         # These comments name the thread that holds up others. An active stall comes before past events.
         names = (ALARM_RECIPIENT_STALLED, ALARM_BLOCK_LIMIT)
         pauses = dict.fromkeys(alarm.comment for name in names for alarm in reversed(alarms) if alarm.name == name)
+        errors = dict.fromkeys(f"error {alarm.name}" for alarm in reversed(alarms) if alarm.severity == SEVERITY_ERROR)
+        named = [*list(pauses)[:MAX_NAMED_ALARMS], *list(errors)[:MAX_NAMED_ALARMS]]
         remedy = "see `forebay router alarms`, and clear the resolved ones"
-        problem = "; ".join([f"active router alarms: {len(alarms):,}", *list(pauses)[:MAX_NAMED_PAUSES], remedy])
+        problem = "; ".join([f"active router alarms: {len(alarms):,}", *named, remedy])
         return [Degradation("Alarms", problem, self.kind, self._identity[1])]
 
 

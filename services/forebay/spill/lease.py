@@ -233,7 +233,7 @@ class LeaseHolder:
         if self._lease and self._lease.expired(asyncio.get_running_loop().time()):
             self.void()
         if self._lease is None:
-            raise LeaseLostError(f"the lease of {self.keys.prefix} is not held: {RELOAD_REMEDY}")
+            raise LeaseLostError(f"Redis is or was unavailable: {RELOAD_REMEDY}")
         return self._lease
 
     async def _try_acquire(self, run_id: str) -> list[Reply]:

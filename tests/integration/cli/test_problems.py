@@ -247,3 +247,4 @@ async def test_a_warning_is_shown_but_fails_no_health_check(tmp_path):
         assert {view for view, count in counts.items() if count} == {"forebay top", "console"}
         result = await run_command(["forebay", "status", "--address", router.address], {})
         assert (result.status, result.out.count("Warning: Router east: active router alarms: 1;")) == (0, 1)
+        assert "error paper-jam" in result.out

@@ -202,6 +202,17 @@ async def test_replay_also_returns_the_letters_that_a_declared_queue_has_set_asi
         assert await contents(store, "declared") == [(b"job", 0)]
 
 
+async def test_command_counts_failed_jobs_apart_from_dead_letters(server):
+    async with Store.connect(server.address) as store:
+        await store.declare_queue("own")
+        await store.publish("own", b"a", exchange="")
+        async with store.consume("own") as consumer:
+            (await anext(aiter(consumer))).reject()
+            await until_ready(store, "own", 1, "failed")
+    assert "dead lettered" not in (await forebay(server, "queue", "own")).out
+    assert "Failed jobs: 1." in (await forebay(server, "delete-queue", "own")).out
+
+
 async def test_console_browses_replays_and_purges_the_jobs(server):
     ref = Ref("Store", "default", "main")
     async with Session(ref, Endpoint(server.address)) as session:

@@ -1,11 +1,17 @@
 """Pages of real services: a failover, router links, conduit sessions and a shovel's dead letters."""
 
+import asyncio
+import re
 from contextlib import AsyncExitStack, nullcontext
 
 import pytest
+from yarl import URL
 
+from forebay.client import Store
+from forebay.client.router import FlowSettings, Process, ProcessSettings, QueueLimits
 from forebay.common.network.address import Address
 from forebay.console import watcher
+from forebay.console.kinds import conduit
 from forebay.console.server import ConsoleServer
 from forebay.console.source import Endpoint, Pod, Ref, Resource
 from integration.shovel.conftest import DEAD_LETTER, ShovelDeployment, messages, publish, until_depth
@@ -15,6 +21,7 @@ from support.common.ports import free_port
 from support.conduit.server import ConduitServer
 from support.peers.valkey import run_valkey
 from support.router.server import RouterServer
+from support.router.threads import Inbox
 from support.store.pods import StorePods
 
 pytestmark = pytest.mark.slow
@@ -29,12 +36,13 @@ class FakeSource:
     def __init__(self):
         self.servers = {}
         self.pods = ()
+        self.spec = {}
 
     def add(self, name, server):
         self.servers[Ref(server.kind, NAMESPACE, name)] = server
 
     async def resources(self):
-        return [Resource(ref, {}, pods=self.pods) for ref in self.servers]
+        return [Resource(ref, self.spec, pods=self.pods) for ref in self.servers]
 
     def connect(self, service):
         return nullcontext(Endpoint(self.servers[service].address))
@@ -119,8 +127,9 @@ async def test_a_conduit_node_lists_its_sessions_and_the_declarations_of_its_pee
 
 async def test_a_conduit_node_that_started_without_redis_is_not_unreachable(deployment, source, console):
     redis = f"redis://127.0.0.1:{free_port()}"
+    source.spec = {"spillRef": {"name": "spill"}}
     source.add("press", await deployment.run("", ConduitServer(deployment.directory(), "press", redis)))
-    await console.sees(page("ConduitNode", "press"), "No peer is connected.")
+    await console.sees(page("ConduitNode", "press"), "No peer is connected.", "Check that Redis is running")
     assert "Unreachable" not in await console.sees("/", "SpillUnavailable")
 
 
@@ -138,6 +147,52 @@ async def test_the_page_of_a_spill_names_its_largest_backlog(deployment, source,
         monkeypatch.setattr(source, "resources", resources)
         source.add("press", press)
         await console.sees(page("Spill", "main"), "Largest backlogs", "subscription billing press ConduitNode")
+
+
+async def test_full_subscription_is_counted_and_named_to_a_publisher(deployment, source, console, monkeypatch):
+    monkeypatch.setattr(conduit, "PUBLISH_SECONDS", 1.0)
+    async with run_valkey() as valkey:
+        press = await deployment.run("", ConduitServer(deployment.directory(), "press", valkey.url))
+        async with press.client() as client, client.attach("test") as attachment:
+            await client.create_subscription("billing", "/meters/**", max_samples=2)
+            await (await attachment.publisher("/meters/one")).deliver([b"a", b"b"], durable=True)
+        source.add("press", press)
+        node = page("ConduitNode", "press")
+        await console.sees(node, "In Redis 2")
+        status, text = await console.submit(f"{node}/publish", uri="/meters/one", body="c")
+        assert (status, "subscription billing: " in text) == (400, True), text
+        assert "`" not in await console.sees("/problems", "SubscriptionBlocked", "see the table Subscriptions")
+
+
+async def test_stalled_thread_is_marked_in_its_row(deployment, source, console):
+    async def keep_sending(thread):
+        while True:
+            thread.send("frozen", "news")
+            await thread.drain()
+            await asyncio.sleep(0.01)
+
+    router = await deployment.run("", RouterServer(deployment.directory(), "east"))
+    source.add("east", router)
+    flow = FlowSettings(block_limit=0.2)
+    settings = ProcessSettings(queue=QueueLimits(high=2, low=1), flow=flow, shutdown_timeout=0.1)
+    async with Process.connect(router.address, "one", settings=settings) as process:
+        await process.thread("frozen", Inbox(stalled=True))
+        hub = await process.thread("hub")
+        sending = asyncio.create_task(keep_sending(hub))
+        text = await console.sees(page("Router", "east"), "stalled since", "see the table Alarms")
+        sending.cancel()
+    assert re.findall(r"(\w+)@local [^@]*? UTC stalled since", text) == ["frozen"]
+
+
+async def test_consumer_links_to_its_connection(deployment, source, console):
+    server = await deployment.store("main", {"orders": {}})
+    source.add("main", server)
+    async with Store.connect(server.address) as store, store.consume("orders"):
+        await console.sees(page("StoreQueue", "orders"), "Consumers 1")
+        async with console.session.get(page("StoreQueue", "orders")) as response:
+            link = re.search(r'href="([^"]*)#table-connections"', await response.text())[1]
+        [consumer] = (await store.queue("orders")).consumers
+        assert "Nothing matches" not in await console.sees(URL(link, encoded=True), f"{consumer.connection} gRPC")
 
 
 async def test_the_dead_letters_of_a_shovel_are_replayed_through_it(deployment, source, console):

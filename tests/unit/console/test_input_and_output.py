@@ -6,6 +6,7 @@ from forebay.console.formats import format_body, format_time, redact
 from forebay.console.forms import Field, Form
 from forebay.console.kinds.mqtt import CLIENT_ID, ONLY_CLIENT_ID
 from forebay.console.kinds.outfeed import article_bytes
+from forebay.console.rendering import make_environment
 from forebay.console.source import ConsoleError
 from forebay.console.widgets import Number, Table
 
@@ -85,3 +86,8 @@ def test_invalid_table_parameters_still_give_a_page(value):
 
 def test_spaces_are_part_of_a_client_id():
     assert [Form({"client_id": " "}).text(field) for field in (CLIENT_ID, ONLY_CLIENT_ID)] == [" ", " "]
+
+
+def test_backticks_in_a_problem_become_code_and_its_text_stays_text():
+    widgets = make_environment().get_template("widgets.html").module
+    assert str(widgets.prose("run `a <b>` on <i>`")).strip() == "run <code>a &lt;b&gt;</code> on &lt;i&gt;`"

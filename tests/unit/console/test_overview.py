@@ -149,3 +149,10 @@ def test_spill_shows_the_fill_that_its_services_report():
 def test_topology_counts_one_thing_in_the_singular():
     tracker = running(Ref("Announcer", "n", "main"), readings={"swarms": 1, "peers": 2})
     assert "1 swarm · 2 peers" in repr(diagrams(build_snapshot(KINDS, [], [tracker], []), KINDS))
+
+
+def test_paused_queue_has_a_box_of_its_own():
+    queues = [running(STORE.sibling("StoreQueue", f"q{n}"), owner=STORE, values={"total": 1}) for n in range(9)]
+    paused = Item(STORE.sibling("StoreQueue", "z"), Health.IDLE, "paused", owner=STORE)
+    [diagram] = diagrams(build_snapshot(KINDS, [], [running(STORE), *queues, paused], []), KINDS)
+    assert ("z", "paused") in [(box.node.label, box.node.state) for box in diagram.boxes]

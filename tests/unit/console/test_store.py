@@ -2,6 +2,7 @@
 
 import pika
 
+from forebay.cli.store.views import queue_row
 from forebay.console.kinds import messages
 from forebay.console.kinds.queue import queue_item
 from forebay.console.kinds.store import usage
@@ -17,6 +18,8 @@ STORE = Ref("Store", "n", "main")
 def test_stall_that_the_store_reports_is_the_state_of_its_queue():
     assert queue_item(STORE, pb.QueueStatus(state=pb.QUEUE_STATE_RUNNING, stall="no credit")).state == "stalled"
     assert queue_item(STORE, pb.QueueStatus(state=pb.QUEUE_STATE_RUNNING, full="make room")).state == "full"
+    paused = pb.QueueStatus(state=pb.QUEUE_STATE_RUNNING, full="make room", paused=True)
+    assert queue_item(STORE, paused).state == queue_row(paused)[1] == "paused"
 
 
 def test_usage_includes_the_indexes_and_the_resident_memory():

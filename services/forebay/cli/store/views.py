@@ -7,7 +7,7 @@ from typing import Any
 
 from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
-from forebay.cli.output import enum_name, message_to_dict, print_json, print_listing, print_table
+from forebay.cli.output import message_to_dict, print_json, print_listing, print_table
 from forebay.cli.store.login import connect
 from forebay.cli.store.messages import browsed_table, plain_delivery
 from forebay.cli.terminal import echo, echo_line
@@ -21,6 +21,7 @@ from forebay.client.store.tables import (
     features,
     is_resource,
     queue_origin,
+    queue_state,
     rules_name,
     usage_rows,
 )
@@ -29,7 +30,6 @@ from forebay.common.printable import printable_line
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.store.queue_depth import total_messages
 
-_STATE = pb.QueueStatus.DESCRIPTOR.fields_by_name["state"]
 _GAUGES = ("ready", "unacked", "consumers")
 _COUNTS = ("published", "delivered", "acked", "dead_lettered")
 CONSUMER_COLUMNS = (
@@ -85,10 +85,7 @@ def queue_row(queue: QueueStatus) -> tuple[object, ...]:
     """
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
-    state = "stalled" if queue.stall else "full" if queue.full else enum_name(_STATE, queue.state)
-    if queue.paused and queue.state == pb.QUEUE_STATE_RUNNING:
-        state = "paused"
-    return (queue.name, state, *gauges, queue.message_bytes, *counts)
+    return (queue.name, queue_state(queue), *gauges, queue.message_bytes, *counts)
 
 
 async def show_queue(name: str, address: str, tls: Path | None, output: Output) -> None:
@@ -119,19 +116,20 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
 
 
 def status_rows(status: QueueStatus) -> Iterator[tuple[str, object]]:
-    """Yield a queue's statistics as name-value rows, omitting zero counters."""
+    """Yield a queue's statistics as name-value rows, omitting zero counters and empty values."""
     values = message_to_dict(status)
     counters: dict[str, int] = values.pop("counters")
     del values["declaration"], values["internal"], values["settings"]
-    for name in ("resource", "policy", "operator_policy", "stall", "paused", "waiting_for_key", "blocked_key_seconds"):
+    for name in ("paused", "waiting_for_key", "blocked_key_seconds"):
         if not values[name]:
             del values[name]
-    values["rules"] = rules_name(status)
+    values |= {"state": queue_state(status), "rules": rules_name(status)}
     if not is_resource(status):
         values["defined_by"] = queue_origin(status)
         values |= {"features": features(status.declaration), "arguments": status.declaration.arguments}
     for name, value in (values | {name: count for name, count in counters.items() if count}).items():
-        yield name.replace("_", " "), "" if value is None else _rounded(value)
+        if value not in (None, "", [], {}):
+            yield name.replace("_", " "), _rounded(value)
 
 
 def consumer_row(consumer: pb.ConsumerStatus) -> tuple[object, ...]:

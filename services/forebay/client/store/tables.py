@@ -93,6 +93,16 @@ def binding_row(binding: pb.Binding) -> Row:
     return source, binding.routing_key, binding.arguments, kind, binding.destination, origin
 
 
+def queue_state(status: pb.QueueStatus) -> str:
+    """Return the word for a queue's state, such as `running`, `paused` or `full`."""
+    if status.paused and status.state == pb.QUEUE_STATE_RUNNING:
+        return "paused"
+    if status.stall or status.full:
+        return "stalled" if status.stall else "full"
+    is_known = status.state in pb.QueueState.values()
+    return pb.QueueState.Name(status.state).removeprefix("QUEUE_STATE_").lower() if is_known else str(status.state)
+
+
 def connection_row(status: pb.ConnectionStatus) -> Row:
     """Return a row for `CONNECTION_COLUMNS`."""
     peer = f"{status.peer} (TLS)" if status.tls else status.peer
@@ -139,6 +149,11 @@ def usage_rows(status: pb.GetStoreResponse) -> list[Row]:
         for usage in status.usage
         if usage.used or usage.configured
     ]
+
+
+def queue_deletion_summary(name: str, ready: int, failed: int) -> str:
+    """Return the confirmation that a queue was deleted, with the numbers of its messages and failed jobs."""
+    return f"Deleted the queue {name}. Ready messages: {ready:,}." + (f" Failed jobs: {failed:,}." if failed else "")
 
 
 def deletion_summary(deleted: pb.DeleteSessionResponse) -> str:

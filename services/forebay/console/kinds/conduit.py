@@ -1,5 +1,6 @@
 """Console pages for a ConduitNode and its durable subscriptions."""
 
+import asyncio
 from collections.abc import Iterator
 
 from forebay.client.conduitservice.client import ConduitClient
@@ -17,6 +18,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.runtime.monitoring.status_page import Health
 
+PUBLISH_SECONDS = 5.0
 URI = Field("uri", "URI", "For example /plant/press/force.", required=True)
 
 
@@ -24,6 +26,7 @@ async def observe(session: Session) -> list[Item]:
     """Fetch a ConduitNode's status, and return the display state of the node and its durable subscriptions."""
     client = session.client(ConduitClient)
     status = await session.attempt(client.node())
+    listed = await session.attempt(list_subscriptions(client)) or ()
     own = Item(session.service, Health.OK, "running", {}, status)
     if status:
         own.values = {
@@ -31,11 +34,10 @@ async def observe(session: Session) -> list[Item]:
             "delivered": status.delivered,
             "undelivered": status.undelivered,
             "unacked": sum(peer.unacknowledged for peer in status.peers),
-            "spilled": status.spilled,
+            "spilled": status.spilled + sum(entry.samples for entry in listed),
             "sessions": len(status.peers),
         }
-    listed = await session.attempt(list_subscriptions(client))
-    return [own, *(subscription_item(session.service, entry) for entry in listed or ())]
+    return [own, *(subscription_item(session.service, entry) for entry in listed)]
 
 
 async def list_subscriptions(client: ConduitClient) -> list[pb.SubscriptionStatus]:
@@ -137,8 +139,21 @@ async def declarations(call: Call) -> Table:
 
 async def publish(call: Call) -> str:
     """Publish the form's body as one sample on a ConduitNode, and wait until the subscribers acknowledge it."""
-    uri, body = call.form.text(URI), call.form.body()
-    async with call.session.client(ConduitClient).attach("console", retry_timeout=0) as attachment:
+    client = call.session.client(ConduitClient)
+    try:
+        async with asyncio.timeout(PUBLISH_SECONDS):
+            return await _publish(client, call.form.text(URI), call.form.body())
+    except TimeoutError:
+        blocked = (
+            f"subscription {each.name}: {each.problem}" for each in await list_subscriptions(client) if each.problem
+        )
+        cause = next(blocked, "a subscriber is slow or unreachable")
+        problem = f"the sample was not confirmed within {PUBLISH_SECONDS:g} s ({cause})"
+        raise ConsoleError(problem, "It may still arrive: check before you repeat it.") from None
+
+
+async def _publish(client: ConduitClient, uri: str, body: bytes) -> str:
+    async with client.attach("console", retry_timeout=0) as attachment:
         publisher = await attachment.publisher(uri)
         result = await publisher.publish([body])
         if not result.accepted:

@@ -13,10 +13,11 @@ from forebay.client.store.tables import (
     features,
     is_resource,
     queue_origin,
+    queue_state,
     rules_name,
 )
 from forebay.common.qualified_names import DEFAULT_HOST, qualify, split
-from forebay.console.formats import enum_label, format_time
+from forebay.console.formats import format_time
 from forebay.console.kind import Action, Call, Kind
 from forebay.console.kinds.exchanges import list_bindings
 from forebay.console.kinds.messages import (
@@ -68,11 +69,11 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
     health = HEALTH.get(status.state, Health.WARNING)
     # Clients of different Stores can declare the same name.
     refer = store.sibling if is_resource(status) else store.part
-    ref, state = refer(QUEUE.name, status.resource or status.name), enum_label(pb.QueueState, status.state)
+    ref, state = refer(QUEUE.name, status.resource or status.name), queue_state(status)
     if status.stall or status.full:
-        health, state = Health.WARNING, "stalled" if status.stall else "full"
-    elif status.paused and status.state == pb.QUEUE_STATE_RUNNING:
-        health, state = Health.IDLE, "paused"
+        health = Health.WARNING
+    elif state == "paused":
+        health = Health.IDLE
     return Item(ref, health, state, values, status, label=status.name)
 
 

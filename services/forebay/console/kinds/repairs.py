@@ -3,7 +3,7 @@
 import json
 
 from forebay.client.store.client import Store
-from forebay.client.store.tables import CONNECTION_COLUMNS, connection_row
+from forebay.client.store.tables import CONNECTION_COLUMNS, connection_row, queue_deletion_summary
 from forebay.common.qualified_names import DEFAULT_HOST
 from forebay.console.forms import Field, input_text
 from forebay.console.kind import Action, Call, Counted
@@ -28,7 +28,7 @@ HOST = Field("host", "Virtual host", "Default: /.")
 async def delete_queue(call: Call) -> str:
     """Delete a queue that a client declared, and return the confirmation text."""
     messages = await call.session.client(Store).delete_queue(queue_name(call.item), must_exist=True)
-    return f"Deleted the queue {queue_name(call.item)}. Ready messages: {messages:,}."
+    return queue_deletion_summary(queue_name(call.item), messages, call.item.data.failed if call.item.data else 0)
 
 
 async def delete_exchange(call: Call) -> str:

@@ -14,6 +14,7 @@ from forebay.console.source import Ref
 from forebay.console.urls import item_url
 from forebay.console.widgets import MAX_ROWS, Badge, Cell, Code, Link, Number, Table
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.skal import ALARM_RECIPIENT_STALLED
 from forebay.runtime.monitoring.status_page import Health
 
 SEVERITIES = {pb.SEVERITY_ERROR: Health.FAILED, pb.SEVERITY_WARNING: Health.WARNING}
@@ -99,11 +100,21 @@ def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
 
 async def threads(call: Call) -> Table:
     """Return a table of the Router threads that are registered in a Router's domain."""
+    client = call.session.client(RouterClient)
+    stalls = {  # The comment of such an alarm lists the recipients. The oldest alarm counts.
+        name.rstrip(","): Badge(f"stalled since {format_time(alarm.time.seconds)}", Health.WARNING)
+        for alarm in sorted(await client.alarms(), key=lambda alarm: -alarm.time.seconds)
+        if alarm.name == ALARM_RECIPIENT_STALLED
+        for name in alarm.comment.split()
+    }
     rows: list[list[Cell]] = [
-        [Code(thread.name), thread.process, thread.router, " ".join(thread.groups), format_time(thread.since.seconds)]
-        for thread in await first(call.session.client(RouterClient).threads(), MAX_ROWS)
+        [
+            *(Code(thread.name), thread.process, thread.router, " ".join(thread.groups)),
+            *(format_time(thread.since.seconds), stalls.get(thread.name, "")),
+        ]
+        for thread in await first(client.threads(), MAX_ROWS)
     ]
-    return Table("Threads", ["Thread", "Process", "Router", "Groups", "Since"], rows, limit=MAX_ROWS)
+    return Table("Threads", ["Thread", "Process", "Router", "Groups", "Since", "Problem"], rows, limit=MAX_ROWS)
 
 
 async def alarms(call: Call) -> Table:

@@ -149,7 +149,7 @@ class Acceptor:
                 return
             # The kernel assigns the lowest free number, so at least this many files are open.
             if accepted.fileno() < limit:
-                log_debug("connection accepted", peer=peer)
+                log_debug("connection accepted", peer=peer_name(peer))
                 self._serve(accepted, peer)
             else:
                 self.refuse(accepted, peer, f"{limit} files and connections are open: {_REMEDY}")

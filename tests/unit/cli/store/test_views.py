@@ -39,10 +39,11 @@ async def test_queue_names_the_consumers_that_wait_for_credit(monkeypatch, capsy
     ]
 
 
-def test_queue_status_rows_omit_zero_counters():
+def test_queue_status_rows_omit_zero_counters_and_empty_values():
     stats = dict(status_rows(status(consumer_capacity=0.98765)))
     assert stats["consumer capacity"] == "0.988"
-    assert stats["head time"] == ""
+    assert "head time" not in stats
+    assert "" not in stats.values()
     assert stats["published"] == 10
     assert "expired" not in stats
 

@@ -180,6 +180,20 @@ async def test_consumer_that_holds_a_message_while_the_backlog_grows_is_a_warnin
     assert not jobs.store.service.warnings()
 
 
+@pytest.mark.slow
+async def test_job_that_is_held_for_ten_minutes_is_a_warning_without_a_backlog(jobs):
+    await jobs.publish(b"slow")
+    consumer = jobs.consume(prefetch=1)
+    await jobs.run(500)
+    assert not jobs.store.service.warnings()
+    await jobs.run(130)
+    assert [each.reason for each in jobs.store.service.warnings()] == ["ConsumersStalled"]
+    assert not degradations(jobs.hub)
+    consumer.settle(1)
+    await jobs.run(20)
+    assert not jobs.store.service.warnings()
+
+
 @pytest.mark.parametrize("consumers_from", [50, 100], ids=["new consumer", "no consumer"])
 def test_backlog_that_grew_without_consumers_is_no_warning(consumers_from):
     detector = stall.StallDetector()

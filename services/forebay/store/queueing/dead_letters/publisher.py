@@ -269,7 +269,7 @@ class DeadLetterPublisher:
         """
         self._in_flight -= 1
         self._in_flight_bytes -= size
-        self._count(forwarded)
+        self._count(forwarded, are_jobs=self._is_failure(batch.cause.reason))
         if lost := [sent[at] for at in forwarded.positions(forwarded.wait) if at in sent]:
             self._keep(forwarded.wait, batch.select(lost), forwarded.problem)
         elif sent:
@@ -368,11 +368,11 @@ class DeadLetterPublisher:
         self._release(batch.select(lost))
 
     # Reporting
-    def _count(self, forwarded: Forwarded) -> None:
+    def _count(self, forwarded: Forwarded, *, are_jobs: bool = False) -> None:
         counters, outcomes = self._core.counters, forwarded.outcomes
         set_aside = outcomes.count(Outcome.SET_ASIDE)
         cycling = outcomes.count(Outcome.DROP_CYCLING)
-        counters.dead_lettered += outcomes.count(Outcome.DELIVER) + set_aside + cycling
+        counters.dead_lettered += (0 if are_jobs else outcomes.count(Outcome.DELIVER)) + set_aside + cycling
         counters.dropped += outcomes.count(Outcome.DROP_UNWANTED)
         if set_aside:
             counters.dead_letters_set_aside += set_aside

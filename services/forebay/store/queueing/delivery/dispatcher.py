@@ -463,7 +463,7 @@ class DeliveryDispatcher:
 
     @property
     def may_hang(self) -> bool:
-        """Whether the consumers may be stuck, because the backlog grows while they finish no messages.
+        """Whether the consumers may be stuck, because they hold a message for long, or finish none of a backlog.
 
         It is False if `stall` already reports a problem, or if the queue has an `ackTimeout` to catch stuck consumers.
         """

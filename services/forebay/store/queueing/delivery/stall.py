@@ -5,6 +5,8 @@ from typing import NamedTuple
 SAMPLE_SECONDS = 10.0
 STALL_SECONDS = 60.0
 """Minimum seconds without progress before a queue is reported as stalled."""
+LONG_JOB_SECONDS = 600.0
+"""Seconds for which a consumer may hold one message before a warning."""
 REPEATED_FAILURES = 3
 """Number of progress samples that must show new failed deliveries before a queue counts as failing.
 
@@ -21,7 +23,8 @@ STUCK = (
     "Fix the cause and restart the consumers, or raise ackTimeout"
 )
 HOLDING = (
-    "its backlog grows, and its consumers have finished nothing for over a minute: check whether they are stuck. "
+    "a consumer has held a message for over 10 minutes, or the backlog grows while nothing was finished for a minute: "
+    "check whether the consumers are stuck. "
     "If one is a Shovel, fix its destination. If jobs take this long, set ackTimeout above the longest"
 )
 
@@ -76,12 +79,14 @@ class StallDetector:
         return self.problem if self._last and self._last.finished == finished else ""
 
     def may_hang(self, finished: int) -> bool:
-        """Return whether the backlog has been growing while the consumers have finished no message.
+        """Return whether one message is held for long, or the backlog grows while the consumers finish no message.
 
         The consumers may be stuck, but they may also just take long to process each message.
         """
         first = self._first_held
         last = self._last
+        if last and last.busy_since is not None and last.time - last.busy_since >= LONG_JOB_SECONDS:
+            return True
         if first is None or last is None or last.finished != finished:
             return False
         return last.time - first.time >= STALL_SECONDS and last.messages > first.messages
