@@ -3,64 +3,48 @@
 import math
 
 BURST = 32
-"""Number of acknowledgements that a consumer may send one by one after an idle period.
+"""Number of acknowledgements that a consumer may send one by one after an idle period."""
+LONGEST_INTERVALS = 10
+"""Number of intervals after which even a consumer with fast handlers pauses."""
+WAIT_WEIGHT = 0.1
+"""The share of a wait for deliveries that counts as the time of a handler.
 
-Further acknowledgements are collected into batches.
-"""
-FAST_BATCH = 16
-"""Minimum number of acknowledgements in one request for a consumer's message handlers to count as fast."""
-FAST_INTERVALS = 10
-"""Factor by which a consumer with fast handlers lengthens the interval between sending acknowledgements.
-
-The resulting interval is longer than the OS scheduler's time slices on a busy machine.
-"""
-FAST_REQUESTS = 4
-"""Number of consecutive small requests after which a consumer's handlers no longer count as fast.
-
-A request is small if it carries fewer than `FAST_BATCH` acknowledgements.
+At full weight, a slow Store would get a request for each message, which would slow it further.
 """
 
 
 class SettlementPacer:
-    """A token bucket that limits how often a consumer pauses to send its acks, requeues and rejections.
+    """A token bucket that gains a token in each interval, and loses one for each ack, requeue or rejection.
 
-    If the message handlers are slow, each result is sent at once. If they are fast, results are sent in batches.
+    While it has tokens, the handlers are slow, and each result is sent at once. Fast handlers overdraw it, so their
+    results are sent in batches. Their debt also absorbs the times in which a busy machine runs other programs.
     """
 
     def __init__(self, interval: float) -> None:
-        """Create a pacer that allows one pause for sending acknowledgements per `interval` seconds, on average."""
+        """Create a pacer for which a handler is slow if it takes `interval` seconds."""
         self.due = -math.inf
         """The monotonic time at which the consumer must next send its buffered acknowledgements.
 
         Once it has passed, the consumer sends them before it gives the application another message.
         """
         self._interval = interval
-        self._fast_requests = 0
-
-    def paused(self, seconds: float, now: float) -> None:
-        """Record that the consumer has paused for `seconds` to send acknowledgements.
-
-        The pause does not count toward the time until the next pause. Otherwise, on a slow connection, the next pause
-        would always be due, and every acknowledgement would get a request of its own.
-        """
-        self.due = min(self.due + seconds, now + self._interval)
-        self.resume(now)
+        self._next_token = -math.inf
+        """The time from which the bucket has a token."""
 
     def sent(self, settlements: int, now: float) -> None:
-        """Record that a request was sent, and schedule the next pause for sending acknowledgements.
+        """Record that a request with this number of acks, requeues and rejections was sent."""
+        depth = BURST * self._interval
+        self._next_token = min(max(self._next_token, now - depth) + settlements * self._interval, now + depth)
+        self._schedule(now)
 
-        `settlements` is the number of acks, requeues and rejections in the request.
-        """
-        self.due = min(max(self.due, now - BURST * self._interval), now) + self._interval
-        if settlements:
-            self._fast_requests = FAST_REQUESTS if settlements >= FAST_BATCH else max(0, self._fast_requests - 1)
-        self.resume(now)
+    def waited(self, seconds: float, now: float) -> None:
+        """Record that the consumer has waited for deliveries."""
+        self.paused((1 - WAIT_WEIGHT) * seconds, now)
 
-    def resume(self, now: float) -> None:
-        """Record that the application is handling messages again after a wait.
+    def paused(self, seconds: float, now: float) -> None:
+        """Record that the consumer has paused to send acknowledgements. That time earns no tokens."""
+        self._next_token += seconds
+        self._schedule(now)
 
-        If its handlers have been fast, the next sending of acknowledgements is postponed, so that more fit into one
-        request.
-        """
-        if self._fast_requests:
-            self.due = now + FAST_INTERVALS * self._interval
+    def _schedule(self, now: float) -> None:
+        self.due = min(self._next_token, now + LONGEST_INTERVALS * self._interval)
