@@ -5,7 +5,6 @@ from abc import abstractmethod
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Sequence
 from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
 from functools import partial
-from itertools import starmap
 from typing import Any, NamedTuple
 
 from grpc.aio import EOF, AioRpcError
@@ -231,16 +230,16 @@ class SelectionCalls(TopologyCalls):
         source = (await self.queue(queue)).status
         host = self._chosen_host or DEFAULT_HOST
         probes = RouteProbes()
+        has_target = bool(target.route())
         left = limit or MAX_UINT64
         # Failed jobs have no consumers, and the end of a consumer would erase an auto-delete queue.
         access = nullcontext() if failed or source.declaration.auto_delete else self._exclusive_access(queue)
         settings = PublishSettings(retry_timeout=RETRY_SECONDS, forwarding=True)
         async with access, self.publisher(settings=settings) as publisher:
             async for response in self.find_steps(queue, select, 0, MAX_COUNT, ends):
-                usable = [each for each in response.deliveries if target.route() or is_dead_letter(each.message)]
-                if letters := usable[
-                    :left
-                ]:  # A caller that cannot delete them must find that out before it copies any.
+                usable = [each for each in response.deliveries if has_target or is_dead_letter(each.message)]
+                # A caller that cannot delete them must find that out before it copies any.
+                if letters := usable[:left]:
                     await delete(letters, dry_run=True)
                 copies = [
                     replayed_message(each.message, source, target, all_queues=all_queues, chosen_host=host)
@@ -326,30 +325,21 @@ async def _publish_copies(
     confirmed: list[pb.Delivery],
 ) -> BaseException | None:
     """Publish the copy of each letter, and add the letter to `confirmed` once it is. Return the first error."""
-
-    async def publish(letter: pb.Delivery, copy: pb.Message) -> None:
-        try:
-            await publisher.publish(copy)
-        except NotStoredError as error:
-            if not (copy.only_queue and error.confirm.outcome == pb.OUTCOME_UNROUTED):
-                raise
-            reason = f"queue {copy.only_queue!r} is missing, or not bound to the routing key {copy.address!r}"
-            raise NotStoredError(1, pb.Confirm(outcome=pb.OUTCOME_UNROUTED, reason=reason)) from None
-        confirmed.append(letter)
-
     batches: list[list[tuple[pb.Delivery, pb.Message]]] = [[]]
     for letter, copy in pairs:
         batches[-1].append((letter, copy))
         if probes.is_probe(copy):
             batches.append([])
-    for batch in batches:
-        publishing = asyncio.gather(*starmap(publish, batch), return_exceptions=True)
+    for batch in filter(None, batches):
+        outcomes: list[Exception | None] = []
         try:
-            if error := next(filter(None, await shielded(publishing)), None):
-                return error
-        except asyncio.CancelledError:
-            await asyncio.wait([publishing], timeout=INTERRUPT_SECONDS)
-            raise
+            await publisher._publish_each([copy for _, copy in batch], outcomes, INTERRUPT_SECONDS)
         finally:
-            publishing.cancel()
+            confirmed += [letter for (letter, _), error in zip(batch, outcomes, strict=False) if error is None]
+        for (_, copy), error in zip(batch, outcomes, strict=False):
+            if isinstance(error, NotStoredError) and copy.only_queue and error.confirm.outcome == pb.OUTCOME_UNROUTED:
+                reason = f"queue {copy.only_queue!r} is missing, or not bound to the routing key {copy.address!r}"
+                return NotStoredError(1, pb.Confirm(outcome=pb.OUTCOME_UNROUTED, reason=reason))
+            if error:
+                return error
     return None

@@ -134,7 +134,7 @@ class HeldMessages:
         """Yield these ranges of sequence numbers, leaving out the fetched but unacknowledged messages."""
         for seqs in ranges:
             start = seqs.start
-            for held in self.overlapping(seqs):
+            for held in self.overlapping(seqs) if self.count else ():
                 if held.start > start:
                     yield range(start, held.start)
                 start = held.stop

@@ -151,13 +151,14 @@ class RunQueue:
         taken: list[Run] = []
         remaining: list[Run] = []
         skipped = bisect_left(self._runs, wanted[0].start, key=lambda run: run.last)
-        earlier = [self._runs.popleft() for _ in range(skipped)]  # They stay in the totals.
-        for run in self.take_until(wanted[-1].stop):
-            for part, is_inside in divided(run, wanted):
+        end = bisect_left(self._runs, wanted[-1].stop, skipped, key=lambda run: run.first)
+        self._runs.rotate(-skipped)
+        for _ in range(skipped, end):
+            for part, is_inside in divided(self.pop_first(), wanted):
                 (taken if is_inside else remaining).append(part)
         for run in reversed(remaining):
             self.prepend(run)
-        self._runs.extendleft(reversed(earlier))
+        self._runs.rotate(skipped)
         return taken
 
     def take_expired(self, now: int) -> list[Run]:
@@ -196,18 +197,18 @@ def count_fitting(run: Run, count: int, max_bytes: int) -> int:
 
 def divided(run: Run, ranges: Sequence[range]) -> Iterator[tuple[Run, bool]]:
     """Split a message batch at the bounds of ascending `ranges`. Yield each part with whether it lies in a range."""
-    done = 0
+    done, count = 0, len(run)
     for at in range(bisect_right(ranges, run.first, key=lambda seqs: seqs.stop), len(ranges)):
         start = max(done, ranges[at].start - run.first)
-        if start >= len(run):
+        if start >= count:
             break
         if done < start:
             yield run.part(done, start), False
-        done = min(len(run), ranges[at].stop - run.first)
+        done = min(count, ranges[at].stop - run.first)
         if start < done:
             yield run.part(start, done), True
-    if done < len(run):
-        yield run.part(done, len(run)), False
+    if done < count:
+        yield run.part(done, count), False
 
 
 def _split_expired(run: Run, now: int, taken: list[Run], remaining: list[Run]) -> None:

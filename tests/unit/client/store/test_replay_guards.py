@@ -12,6 +12,7 @@ from forebay.cli.errors import IncompleteError
 from forebay.cli.options import Output
 from forebay.cli.store import purge
 from forebay.client import FailedPreconditionError, NotStoredError, Selector, UnavailableError
+from forebay.client.store.publisher import Publisher
 from forebay.client.store.selection import SelectionCalls
 from forebay.console.forms import Form
 from forebay.console.kinds import selected_messages
@@ -34,6 +35,8 @@ class FakeStore(SelectionCalls):
         self.held = set()
         """The positions that another consumer holds."""
         self.refused = set()
+        self.unsendable = set()
+        self.sending = {}
         self.copies = []
 
     @property
@@ -52,6 +55,27 @@ class FakeStore(SelectionCalls):
         if message.body in self.refused:
             raise NotStoredError(1, pb.Confirm(reason="the queue is full"))
         self.copies.append(message.body)
+
+    _publish_each, _checked, _failure_of = Publisher._publish_each, Publisher._checked, Publisher._failure_of
+    _doubtful_end = 0
+
+    def _submit(self, single):
+        async def confirm():
+            try:
+                await self.publish(pb.Message.FromString(single.content))
+                single.waiter.set_result(pb.Confirm(outcome=pb.OUTCOME_CONFIRMED))
+            except NotStoredError as error:
+                single.waiter.set_result(error.confirm)
+            except UnavailableError as error:
+                single.waiter.set_exception(error)
+
+        if pb.Message.FromString(single.content).body in self.unsendable:
+            raise UnavailableError("the publisher has failed")
+        self.sending[single] = asyncio.create_task(confirm())
+
+    def _time_out(self, single, *_):
+        self.sending[single].cancel()
+        return TimeoutError()
 
     async def __aenter__(self):
         return self
@@ -105,6 +129,24 @@ async def test_letter_whose_copy_is_refused_stays(store):
     with pytest.raises(NotStoredError):
         await replay(store, 3)
     assert store.copies == [b"a", b"c"]
+    assert store.bodies == [b"b"]
+
+
+async def test_letter_whose_copy_cannot_be_sent_stays(store):
+    store.unsendable = {b"c"}
+    with pytest.raises(UnavailableError):
+        await replay(store, 3)
+    assert store.bodies == [b"c"]
+
+
+async def test_letter_whose_copy_has_an_unknown_outcome_stays(store):
+    async def publish(message):
+        if message.body == b"b":
+            raise UnavailableError("the connection was lost")
+
+    store.publish = publish
+    with pytest.raises(UnavailableError):
+        await replay(store, 3)
     assert store.bodies == [b"b"]
 
 

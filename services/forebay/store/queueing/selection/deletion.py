@@ -4,8 +4,8 @@ A message is deleted if it is ready, waits for its ordering key, or waits for a 
 it, or if it is being dead-lettered. No other message is fetched, so the others keep their order and delivery counts.
 """
 
-from collections.abc import AsyncIterator, Callable, Iterable, Sequence
-from itertools import groupby
+from bisect import bisect_right
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from typing import cast
 
 from forebay.common.errors import FailedPreconditionError, UnavailableError, invalid_field
@@ -54,21 +54,30 @@ async def delete(
         if live.ended or live.failed:  # Its successor may use the positions again.
             raise UnavailableError(f"queue {spec.name} stopped: try again")
         live.claim.check_unclaimed()
-        for rank, group in groupby(page, lambda delivery: delivery.position >> RANK):
-            found = {each.position & _SEQ_MASK: each.message for each in group}
-            seqs = [seq for seq, message in found.items() if not times or message.taken_ms in times]
+        for rank, found in _by_level([each for each in page if each.message.taken_ms in times] if times else page):
+            seqs = list(found)
             level = _LevelDeletion(live, len(get_levels(live.core.backing)) - 1 - rank)
             if request.dry_run:
                 deleted = level.count(seqs)
                 response.held += len(seqs) - deleted
             else:
                 gone = await level.delete(seqs, found)
-                on_deleted(found[seq] for seq in gone)
+                on_deleted(found[seq].message for seq in gone)
                 deleted = len(gone)
                 response.held += len(level.held(sorted(set(seqs) - gone)))
             response.deleted += deleted
     response.next = search.next
     return response
+
+
+def _by_level(page: Sequence[pb.Delivery]) -> Iterator[tuple[int, dict[int, pb.Delivery]]]:
+    """Yield the rank of each priority level in a page, with its deliveries by sequence number."""
+    start = 0
+    while start < len(page):
+        rank = page[start].position >> RANK
+        end = bisect_right(page, rank, start, key=lambda delivery: delivery.position >> RANK)
+        yield rank, {each.position & _SEQ_MASK: each for each in page[start:end]}
+        start = end
 
 
 async def _joined(pages: AsyncIterator[list[pb.Delivery]], live: LiveQueue) -> AsyncIterator[list[pb.Delivery]]:
@@ -77,10 +86,12 @@ async def _joined(pages: AsyncIterator[list[pb.Delivery]], live: LiveQueue) -> A
     size = 0
     async for page in pages:
         joined += page
-        size += sum(delivery.ByteSize() for delivery in page)
-        if size >= JOINED_BYTES or live.dispatcher.redelivery.delayed <= PAGE_MESSAGES:
-            yield joined
-            joined, size = [], 0
+        if live.dispatcher.redelivery.delayed > PAGE_MESSAGES:
+            size += sum(delivery.ByteSize() for delivery in page)
+            if size < JOINED_BYTES:
+                continue
+        yield joined
+        joined, size = [], 0
     if joined:
         yield joined
 
@@ -96,15 +107,14 @@ class _LevelDeletion:
 
     def held(self, seqs: Sequence[int]) -> list[int]:
         """Return the messages that have been fetched from the level, for whatever purpose."""
-        others = {seq for part in self._level.without_held(list(ranges(seqs))) for seq in part}
-        return [seq for seq in seqs if seq not in others]
+        return sorted(set(seqs).difference(*self._level.without_held(list(ranges(seqs)))))
 
     def count(self, seqs: Sequence[int]) -> int:
         """Return how many of these messages can be deleted."""
         held = self.held(seqs)
         return len(seqs) - len(held) + sum(span.count for span in self._delayed(held)) + len(self._behind_key(held))
 
-    async def delete(self, seqs: Sequence[int], messages: dict[int, pb.Message]) -> set[int]:
+    async def delete(self, seqs: Sequence[int], found: dict[int, pb.Delivery]) -> set[int]:
         """Delete these messages if possible, and return those that were deleted."""
         gone: set[int] = set()
         fruitless = 0
@@ -112,8 +122,8 @@ class _LevelDeletion:
         while fruitless < FRUITLESS_ROUNDS and (left := [seq for seq in seqs if seq not in gone]):
             spans = await self._take(left)
             if spans:
-                self._remove(spans, messages)
-            gone.update(seq for _, first, count in spans for seq in range(first, first + count))
+                self._remove(spans, found)
+            gone.update(*(range(first, first + count) for _, first, count in spans))
             fruitless += not spans
         return gone
 
@@ -130,7 +140,7 @@ class _LevelDeletion:
         ready = self._level.without_held(list(ranges(seqs)))
         return spans_of([run.at_level(self._number) for run in await self._level.hold(ready)]) if ready else []
 
-    def _remove(self, spans: Sequence[Span], messages: dict[int, pb.Message]) -> None:
+    def _remove(self, spans: Sequence[Span], found: dict[int, pb.Delivery]) -> None:
         core, redelivery = self._core, self._dispatcher.redelivery
         if redelivery.stored and redelivery.stored.due:
             redelivery.stored.forget(spans)
@@ -138,7 +148,8 @@ class _LevelDeletion:
             redelivery.isolation.clear(spans)
         if core.traces:
             seqs = (seq for _, first, count in spans for seq in range(first, first + count))
-            core.trace_contents(Action(pb.TRACE_KIND_DELETED), spans, [messages[n].SerializeToString() for n in seqs])
+            contents = [found[seq].message.SerializeToString() for seq in seqs]
+            core.trace_contents(Action(pb.TRACE_KIND_DELETED), spans, contents)
         core.ack(spans)
         core.counters.purged += sum(span.count for span in spans)
         core.wake()

@@ -1,6 +1,6 @@
 """Checks a selector, and decides which messages it matches. No I/O."""
 
-from collections.abc import Callable, Sized
+from collections.abc import Callable, Iterable, Sized
 
 from google.protobuf.unknown_fields import UnknownFieldSet
 
@@ -37,12 +37,20 @@ class Matcher:
         self._error = selector.error
         self._is_visible = is_visible
 
+    def select(self, deliveries: Iterable[pb.Delivery]) -> list[pb.Delivery]:
+        """Return the deliveries that are selected."""
+        if self.positions and not (self.reads_message or self._is_visible):
+            return [each for each in deliveries if each.position in self.positions]
+        return [each for each in deliveries if self.matches(each.position, each.message, each.error)]
+
     def matches(self, position: int | None, message: pb.Message, error: str = "", reason: int = 0) -> bool:
         """Return whether a message is selected. `error` and `reason` take precedence over its dead-letter history."""
         if (self.positions and position not in self.positions) or (self._ids and message.message_id not in self._ids):
             return False
-        if self._headers and any(message.headers.get(name) != value for name, value in self._headers):
-            return False
+        for name, value in self._headers:
+            headers = message.headers
+            if name not in headers or headers[name] != value:  # twice as fast as `get`
+                return False
         if self._is_visible and not self._is_visible(message):
             return False
         if self._key is None and not (self._reason or self._error):

@@ -46,15 +46,13 @@ class Search:
 
     async def pages(self) -> AsyncIterator[list[pb.Delivery]]:
         """Yield the matches of each page that has any."""
-        matches = self._matcher.matches
         for _ in range(PAGES_PER_CALL):
             if self._position is None:
                 return
             await asyncio.sleep(0)  # Messages in memory are read without waiting.
             page = await self._browse(self._position, self._page_size(self._position))
             self._position = self._skip_to(page.next) if page.next else None
-            found = [each for each in page.deliveries if matches(each.position, each.message, each.error)]
-            if found := [each for each in found if not self._is_new(each.position)]:
+            if found := self._without_new(self._matcher.select(page.deliveries)):
                 yield found
 
     async def find(self, count: int) -> pb.FindResponse:
@@ -71,6 +69,12 @@ class Search:
                 break
         response.next = self.next
         return response
+
+    def _without_new(self, found: list[pb.Delivery]) -> list[pb.Delivery]:
+        # Within a priority level, the new messages come last.
+        if found and found[0].position >> RANK == found[-1].position >> RANK and not self._is_new(found[-1].position):
+            return found
+        return [each for each in found if not self._is_new(each.position)]
 
     def _is_new(self, position: int) -> bool:
         rank = position >> RANK
