@@ -30,7 +30,7 @@ def copies_of(message: pb.Message) -> Sequence[str]:
     The result is empty if the message has no AMQP properties or no exchange. It is also empty if the header is
     malformed, or was recorded for another exchange or address.
     """
-    if COPIES_HEADER not in message.headers or not (message.amqp_properties and message.HasField("exchange")):
+    if not (message.amqp_properties and COPIES_HEADER in message.headers and message.HasField("exchange")):
         return ()
     try:
         exchange, address, *keys = json.loads(message.headers[COPIES_HEADER])

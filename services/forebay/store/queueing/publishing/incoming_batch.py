@@ -24,7 +24,6 @@ ID_DIGEST_BYTES = 16
 _MESSAGE_ID = attrgetter("message_id")
 _TRANSIENT = attrgetter("transient")
 _HAS_TTL = methodcaller("HasField", "ttl_ms")
-_TRACE_HEADERS = frozenset({"traceparent", "tracestate"})
 _FIELDS = {name: field.number for name, field in pb.Message.DESCRIPTOR.fields_by_name.items()}
 _TAKEN = proto_wire.tag(_FIELDS["taken_ms"], proto_wire.VARINT)
 _NUMBER = proto_wire.tag(_FIELDS["number"], proto_wire.VARINT)
@@ -313,12 +312,13 @@ def _identifying_bytes(message: pb.Message) -> bytes:
 
     Those are the trace headers, and the remaining TTL and delay.
     """
-    if message.HasField("ttl_ms") or message.delay_ms or not _TRACE_HEADERS.isdisjoint(message.headers):
+    headers = message.headers
+    if message.HasField("ttl_ms") or message.delay_ms or "traceparent" in headers or "tracestate" in headers:
         message = deepcopy(message)
         message.ClearField("ttl_ms")
         message.ClearField("delay_ms")
-        for name in _TRACE_HEADERS:
-            message.headers.pop(name, None)
+        message.headers.pop("traceparent", None)
+        message.headers.pop("tracestate", None)
     # A client may encode the headers in any order.
     return message.SerializeToString(deterministic=True)
 
