@@ -21,7 +21,8 @@ const (
 	callTimeout = 10 * time.Second
 	retryDelay  = time.Second
 	// Callers that have just got their results usually return within this time, and then share the next request too.
-	gatherTime = 300 * time.Microsecond
+	gatherTime          = 300 * time.Microsecond
+	gatherTimePerCaller = 10 * time.Microsecond
 )
 
 // ErrClosed is the error of the calls that Close interrupts, and of all later ones.
@@ -133,7 +134,7 @@ func (p *Publisher) gather(expected int) (batch []*call) {
 		}
 		number := cmp.Or(c.item.number, p.lastNumber+1)
 		if len(batch) == 0 {
-			timeout = time.After(gatherTime)
+			timeout = time.After(gatherTime + time.Duration(min(expected, maxMessages))*gatherTimePerCaller)
 		} else if number != batch[len(batch)-1].item.number+1 || size+c.size > maxBytes {
 			p.postponed = c
 			break
