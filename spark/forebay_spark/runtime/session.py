@@ -48,11 +48,14 @@ LOCAL: Settings = {
     "spark.driver.host": "127.0.0.1",
     "spark.ui.enabled": "false",
 }
-JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
-"""Options for the driver's JVM that turn off the optimizing JIT and parallel GC.
-
-Python does most of the work on the same cores, so they would only slow it down.
-"""
+JVM_OPTIONS = (
+    # Python does most of the work on the same cores, so the optimizing JIT and parallel GC would only slow it down.
+    "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC "
+    # Otherwise, loading Spark's classes causes several full collections.
+    "-XX:MetaspaceSize=256m "
+    # Without that JIT, Arrow's checks of each access take a fifth of the time for a computed column.
+    "-Darrow.enable_unsafe_memory_access=true -Darrow.enable_null_check_for_get=false"
+)
 SUBMIT_VARIABLE = "PYSPARK_GATEWAY_PORT"
 """The environment variable that spark-submit sets once it has started the JVM with its own settings."""
 CONNECTED_VARIABLE = "SPARK_CONNECT_MODE_ENABLED"

@@ -7,10 +7,9 @@ from pathlib import Path
 from forebay_spark.runtime.session import JVM_OPTIONS
 
 JAVA_OPTIONS = (
-    f"{JVM_OPTIONS} -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote"
-    " -XX:MetaspaceSize=256m -XX:ReservedCodeCacheSize=240m"
+    f"{JVM_OPTIONS} -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote -XX:ReservedCodeCacheSize=240m"
 )
-"""A short-lived JVM spends much of its time loading classes, and collects all garbage each time that their space grows.
+"""A short-lived JVM spends much of its time loading classes.
 
 Without the optimizing compiler, the cache for compiled code would have 48 MB instead of the usual 240 MB.
 """
