@@ -19,6 +19,7 @@ from forebay.api.v1alpha1 import (
     Peerfeed,
     Resource,
     SecretReference,
+    Shovel,
     Spill,
     Store,
     StoreQueue,
@@ -88,6 +89,8 @@ class _Checker:
             yield from _declined_starttls(peer, self._outfeeds.get((namespace, resource.spec.target.name)))
         if isinstance(resource, StoreQueue):
             yield from warnings_of(resource, _topics_as_bindings(resource))
+        if isinstance(resource, Shovel):
+            yield from warnings_of(resource, _unchosen_durability(resource))
         if isinstance(resource, ConduitNode):
             read = partial(self._secret, resource.metadata.namespace)
             yield from read_device_keys(resource.spec, read).warnings
@@ -105,6 +108,14 @@ def _topics_as_bindings(queue: StoreQueue) -> Iterator[WarningRule]:
         if topic := intended_filter(binding):
             problem = f"{binding!r} looks like an MQTT topic, but as a routing key it does not match that topic"
             yield WarningRule("StoreQueue", "bindings", AllOf(), problem, f"write `mqttTopics: [{json.dumps(topic)}]`")
+
+
+def _unchosen_durability(shovel: Shovel) -> Iterator[WarningRule]:
+    destination = shovel.spec.destination.conduit
+    if destination and "durable" not in destination.model_fields_set:
+        problem = f"is not set, so the Shovel waits until {destination.uri} has a durable subscription"
+        remedy = "set it to true, or to false for a device or another plain subscriber"
+        yield WarningRule("Shovel", "destination.conduit.durable", AllOf(), problem, remedy)
 
 
 def _no_anonymous(store: Store) -> Iterator[WarningRule]:

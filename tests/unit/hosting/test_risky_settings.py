@@ -35,6 +35,16 @@ def test_only_a_default_that_applies_and_was_not_chosen_is_reported(values, fiel
     assert [risk.violation.field for risk in risks(values)] == [f"spec.{field}" for field in fields]
 
 
+@pytest.mark.parametrize(("stated", "warnings"), [({}, 1), ({"durable": True}, 0), ({"durable": False}, 0)])
+def test_shovel_to_a_conduit_node_is_reported_until_it_states_its_durability(stated, warnings):
+    ends = {
+        "source": {"router": {"name": "main", "thread": "desk"}},
+        "destination": {"conduit": {"name": "main", "uri": "/oven/set", **stated}},
+    }
+    fields = [risk.violation.field for risk in risks([manifest("Shovel", **ends)])]
+    assert fields == ["spec.destination.conduit.durable"] * warnings
+
+
 def test_annotation_silences_only_the_fields_that_it_lists():
     value = risky_store(restoreFrom=BUCKET | {"allowEmpty": True})
     value["metadata"]["annotations"] = {IGNORE_WARNINGS: "spec.tls, spec.restoreFrom.allowEmpty"}
