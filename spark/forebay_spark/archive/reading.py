@@ -231,16 +231,18 @@ def read_archive(
     for name, moment in (("since", since), ("until", until)):
         if not isinstance(moment, date | None):
             raise OptionError(f"{name} is {moment!r}: pass a date or a datetime")
+    if by not in (None, "receipt", "event"):
+        raise OptionError(f'by is {by!r}: pass "event" or "receipt"')
     root = Location.parse(archive) if isinstance(archive, str) else archive
     times = TimeRange.between(since, until)
     # An implausible event time is in the partition of its receipt, so any file can have rows of the range.
     selection = select_files(spark, root, queues, TimeRange() if by == "event" else times)
-    if selection.event_time and by not in ("receipt", "event") and (by or since or until):
+    if selection.event_time and not by and (since or until):
         raise OptionError(
             f'{root} has the event time {selection.event_time}: pass by="event" to apply since and until to it, '
             'or by="receipt" for the time at which the Store received the messages'
         )
-    if not selection.event_time and by not in (None, "receipt"):
+    if not selection.event_time and by == "event":
         raise OptionError(f"by is {by!r}, but {root} has no event time: omit it")
     rows = selection.to_frame(
         spark,

@@ -291,4 +291,6 @@ def test_table_with_an_event_time_is_read_by_the_time_that_the_caller_chooses(sp
     read = partial(read_archive, spark, str(table.path), since=old, until=today)
     with pytest.raises(OptionError, match='pass by="event"'):
         read()
+    with pytest.raises(OptionError, match="by is 'events'"):
+        read(by="events")
     assert (read(by="event").count(), read(by="receipt").count()) == (2, 0)
