@@ -68,6 +68,21 @@ async def test_worker_is_fully_used_again_once_the_suspects_are_done(fleet):
     assert running(worker) == "c1 d1 e1"
 
 
+async def test_jobs_that_are_fetched_behind_a_suspect_keep_their_attempts(fleet):
+    dead = await fleet.begin("a1 b1 c1", 3, delivery_limit=5)
+    for _ in range(2):
+        dead.finish("c1", has_failed=True)
+        await fleet.run(3)  # longer than the retry's delay
+    assert running(dead) == "a1 b1 c1"
+    await kill(fleet, dead)
+    worker = await fleet.add(3)
+    earlier = {}
+    for name in "a1", "b1", "c1":
+        earlier[name] = worker.running[0].deliveries
+        await finish(fleet, worker, name)
+    assert earlier == {"a1": 1, "b1": 1, "c1": 2}
+
+
 async def with_busy_workers(fleet, count, **fields):
     """Let a worker die with a1 and b1, and return others that each have a job, and room for two more."""
     await fleet.open(jobs(delivery_limit=3, ordering_key=""))

@@ -17,6 +17,7 @@ import heapq
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from itertools import islice
+from itertools import groupby
 from math import inf
 
 from forebay.store.backing.protocol import set_deliveries
@@ -165,12 +166,11 @@ class Isolation:
         return suspect.until
 
     def _uncount(self, run: Run) -> None:
-        backing = self._core.backing
-        if not run.deliveries or min(run.deliveries) == max(run.deliveries):
-            set_deliveries(backing, run.span, run.deliveries[0] if run.deliveries else 0)
-            return
-        for seq, before in zip(run.seqs, run.deliveries, strict=True):
-            set_deliveries(backing, Span(run.level, seq, 1), before)
+        first = run.span.first
+        for before, equal in groupby(run.deliveries or [0] * len(run)):
+            span = Span(run.level, first, len(list(equal)))
+            set_deliveries(self._core.backing, span, before)
+            first += span.count
 
     def _put_back(self, runs: Sequence[Run]) -> None:
         if runs := [run for run in runs if len(run)]:
