@@ -4,14 +4,18 @@ Never record the tables again. Each has a position, a cleared gap, a replay key,
 the rejected row 9. The table `earlier` has them only outside `_delta_log`, as 0.11.0 wrote them.
 """
 
+import shutil
 import tarfile
+from unittest.mock import Mock
 
 import pyarrow.parquet as pq
 import pytest
+from deltalake import DeltaTable
 
 from forebay_spark.archive import delete_rows
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.replay_key import read_marks
+from forebay_spark.archive.upgrades import protect_files
 from forebay_spark.replay.receipts import Receipt
 from forebay_spark.runtime.locations import Location
 from support.common.archives import extract_all
@@ -62,3 +66,27 @@ def test_dry_run_examines_the_rows_that_an_earlier_release_has_rejected_and_leav
     delete_rows(str(tables / "earlier"), "position = 9 AND queue <> 42", dry_run=True)
     assert "1 rejected row" in caplog.text
     assert set(tables.rglob("*")) == files
+
+
+def rejected_files(path):
+    """Return whether each file of rejected rows is protected."""
+    return sorted("_delta_log" in file.parts for file in path.glob("**/rejected/*"))
+
+
+@pytest.mark.parametrize("was_copied", [False, True], ids=["at first", "after a kill"])
+def test_rejected_rows_of_an_earlier_release_end_in_their_protected_place_alone(tables, was_copied):
+    path = tables / "earlier"
+    if was_copied:
+        [directory] = path.glob("**/rejected")
+        shutil.copytree(directory, path / "_delta_log/.forebay/orders/rejected")
+    table = Destination.open(Location.of(path), None)
+    protect_files(table.storage, table.root, DeltaTable(path))
+    assert rejected_files(path) == [True]
+
+
+def test_rejected_rows_stay_if_their_move_fails(tables, monkeypatch):
+    path = tables / "earlier"
+    table = Destination.open(Location.of(path), None)
+    monkeypatch.setattr(type(table.storage), "move_if_unchanged", Mock(side_effect=FileNotFoundError))
+    protect_files(table.storage, table.root, DeltaTable(path))
+    assert rejected_files(path) == [False]
