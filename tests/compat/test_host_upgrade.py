@@ -56,6 +56,16 @@ from forebay.client.sync import SyncStore
 with SyncStore("{BROKER}", username="app", password="{PASSWORD}") as store:
     store.publish("orders.new", b"from a program")
 """
+FAIL_JOBS = f"""
+from forebay.client.sync import SyncStore
+with SyncStore("{STORE}") as store:
+    store.declare_queue("declared", arguments={{"x-dead-letter-exchange": "amq.fanout"}})
+    for queue in "declared", "fragile":
+        store.publish(queue, f"failed in {{queue}}".encode(), exchange="")
+        with store.consume(queue) as jobs:
+            job = next(iter(jobs))
+            job.reject() if queue == "declared" else job.requeue()
+"""
 
 
 @pytest.fixture
@@ -102,6 +112,8 @@ def write_shortest_manifests(directory: Path, **peerfeed: object) -> None:
         manifests[kind]["spec"]["listeners"] = {name: {"port": next(ports)} for name in names}
     manifests["Peerfeed"]["spec"] |= peerfeed
     _store, *queues = load_yaml_documents((directory / "examples/worker/store.yaml").read_text())
+    fragile = manifests["StoreQueue"] | {"metadata": {"name": "fragile"}}
+    queues.append(fragile | {"spec": fragile["spec"] | {"deliveryLimit": 1}})
     (directory / "site/shortest.yaml").write_text("\n---\n".join(map(json.dumps, [*manifests.values(), *queues])))
 
 
@@ -193,6 +205,22 @@ def check_waiting_messages(host: Host) -> None:
         until(lambda command=command: host.json(command)[0]["counters"]["accepted"] == ARTICLES)
 
 
+def set_jobs_aside(host: Host) -> None:
+    host.python(FAIL_JOBS)
+    until(lambda: bodies(host, f"amq.set-aside --address {STORE}") == ["failed in declared"])
+    until(lambda: bodies(host, f"amq.set-aside.kept --address {STORE}") == ["failed in fragile"])
+
+
+def check_failed_jobs(host: Host) -> None:
+    """Assert that the jobs which the release has set aside can return, and that new failures stay with their queue."""
+    for aside, queue in ("amq.set-aside", "declared"), ("amq.set-aside.kept", "fragile"):
+        host.run(f"forebay store replay {aside} --address {STORE}")
+        assert bodies(host, f"{queue} --address {STORE}") == [f"failed in {queue}"]
+    host.python(FAIL_JOBS)
+    until(lambda: bodies(host, f"fragile --failed --address {STORE}") == ["failed in fragile"])
+    assert not bodies(host, f"amq.set-aside.kept --address {STORE}")
+
+
 def check_broker(host: Host) -> None:
     host.python(PUBLISH_TO_BROKER)
     command = f"FOREBAY_DATA=broker forebay store browse orders --address {BROKER}"
@@ -241,6 +269,7 @@ def test_upgrade_by_the_changelog_loses_nothing_and_keeps_the_programs_working(h
     host.run(ARCHIVE)
     orders += send_orders(host, "waiting")
     fill_services(host)
+    set_jobs_aside(host)
     host.run(f"""
         forebay backup store store.tar --address {STORE}
         forebay backup outfeed outfeed.tar --address {OUTFEED}
@@ -263,6 +292,7 @@ def test_upgrade_by_the_changelog_loses_nothing_and_keeps_the_programs_working(h
 
     check_replay_step(host, orders)
     check_broker(host)
+    check_failed_jobs(host)
     assert readings <= stored_readings(host)
     check_backups(host)
     assert [service.stop() for service in services] == [0, 0]
