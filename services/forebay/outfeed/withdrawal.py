@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from forebay.common.cancellation import shielded
 from forebay.common.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
-from forebay.outfeed.article_ref import message_key
+from forebay.outfeed.article_ref import ArticleRef, message_key
 from forebay.outfeed.components import OutfeedComponents
 from forebay.outfeed.incoming.article import message_id_problem, printable_id
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
@@ -42,22 +42,25 @@ async def withdraw(components: OutfeedComponents, message_ids: Sequence[str]) ->
     ensure that.
     """
     await components.masterfeed.written()
-    await components.storage.finder.catch_up(components.masterfeed.fan_out.head)
-    distinct = list(dict.fromkeys(message_ids))
-    results: dict[str, pb.Withdrawal] = {}
+    finder = components.storage.finder
+    await finder.catch_up(components.masterfeed.fan_out.head)
+    # In the order of the feed log, the articles of a batch need the fewest reads.
+    distinct = sorted(set(map(str.encode, message_ids)), key=finder.candidates)
+    results: dict[bytes, pb.Withdrawal] = {}
     for first in range(0, len(distinct), BATCH):
-        results |= {name: _withdraw_one(components, name) for name in distinct[first : first + BATCH]}
+        for name, tokens in finder.find(distinct[first : first + BATCH]).items():
+            results[name] = _withdraw_one(components, name, tokens)
         for peer in components.peers:
             peer.feed.withdrawals.settle()
         await asyncio.sleep(0)
-    return [results[name] for name in message_ids]
+    return [results[name.encode()] for name in message_ids]
 
 
-def _withdraw_one(components: OutfeedComponents, message_id: str) -> pb.Withdrawal:
+def _withdraw_one(components: OutfeedComponents, message_id: bytes, found: list[ArticleRef]) -> pb.Withdrawal:
     storage = components.storage
     feeds = components.masterfeed.peerfeeds
     head = components.masterfeed.fan_out.head
-    tokens = [token for token in storage.finder.find(message_id.encode()) if token.seq < head]
+    tokens = [token for token in found if token.seq < head]
     peers = 0
     for number in storage.feedlog.peers.values():
         if released := storage.feedlog.release(number, tokens):
@@ -66,11 +69,11 @@ def _withdraw_one(components: OutfeedComponents, message_id: str) -> pb.Withdraw
                 feed.withdrawals.add(released)
     if peers:
         state = pb.ARTICLE_STATE_WAITING
-    elif storage.history.seen(message_key(message_id.encode())):
+    elif storage.history.seen(message_key(message_id)):
         state = pb.ARTICLE_STATE_FINISHED
     else:
         state = pb.ARTICLE_STATE_UNKNOWN
-    return pb.Withdrawal(message_id=message_id, state=state, peers=peers)
+    return pb.Withdrawal(message_id=message_id.decode(), state=state, peers=peers)
 
 
 async def record(components: OutfeedComponents) -> None:

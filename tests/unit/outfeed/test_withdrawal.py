@@ -66,6 +66,18 @@ async def test_lookup_reads_only_the_record_of_its_article(outfeed):
     assert [len(slots) for call in read.call_args_list for _, slots in call.args[0]] == [1]
 
 
+@pytest.mark.slow
+async def test_neighboring_articles_share_a_read_in_any_order(outfeed, monkeypatch):
+    monkeypatch.setattr(withdrawal, "BATCH", 4)
+    await outfeed.offer(*map(str, range(600)))
+    await outfeed.storage.finder.catch_up(outfeed.storage.feedlog.head)
+    files = outfeed.storage.feedlog._files
+    with patch.object(files, "_tokens", wraps=files._tokens) as read:
+        assert await withdraw(outfeed, "590", "10", "300", "592", "12", "302") == [(WAITING, 2)] * 6
+    assert read.call_count == 3
+    assert outfeed.storage.store.stats.messages == 594
+
+
 async def test_article_with_a_similar_key_is_not_withdrawn(outfeed, monkeypatch):
     monkeypatch.setattr(article_index, "_place", lambda _: (0, 0))
     await outfeed.offer("a", "b")

@@ -5,6 +5,7 @@ peers keep up, there is therefore nothing to index. A Withdraw call skips the de
 """
 
 import asyncio
+from collections.abc import Iterable
 
 from forebay.outfeed.article_ref import ArticleRef, message_key
 from forebay.outfeed.log.article_index import ArticleIndex
@@ -59,10 +60,17 @@ class ArticleFinder:
             self._position = min(following, head)
             await asyncio.sleep(0)
 
-    def find(self, message_id: bytes) -> list[ArticleRef]:
-        """Look up a message ID in the index, and return references to its feed log records.
+    def candidates(self, message_id: bytes) -> list[int]:
+        """Return the sequence numbers of the feed log records that may have this message ID."""
+        return self.index.candidates(message_key(message_id))
+
+    def find(self, message_ids: Iterable[bytes]) -> dict[bytes, list[ArticleRef]]:
+        """Look up message IDs in the index, and return references to the feed log records of each.
 
         Records that no peer needs any more are left out.
         """
-        seqs = self.index.candidates(message_key(message_id))
-        return [token for seq in seqs for token in self._log.read_needed(seq) if token.message_id == message_id]
+        found: dict[bytes, list[ArticleRef]] = {message_id: [] for message_id in message_ids}
+        for token in self._log.read_needed({seq for message_id in found for seq in self.candidates(message_id)}):
+            if token.message_id in found:
+                found[token.message_id].append(token)
+        return found

@@ -13,6 +13,7 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from itertools import groupby
 
 from forebay.feed_log_format.log_segment import SEGMENT_BITS, SLOT_MASK, LogRecord
 from forebay.feed_log_format.releases import state
@@ -30,6 +31,7 @@ from forebay.outfeed.log.log_recovery import Recovered, recover, write_clean_mar
 from forebay.outfeed.log.log_writer import Batch, LogWriter
 from forebay.outfeed.log.ownership import Ownership, PendingChanges
 from forebay.outfeed.log.ownership_journal import OwnershipJournal, changes
+from forebay.outfeed.log.segment_index import INDEX_STEP
 
 MAX_PENDING = 1 << 16
 """Maximum number of records waiting to be written. Further callers of `append` wait."""
@@ -398,12 +400,14 @@ class FeedLog:
         """
         return self._files.tokens(self._ownership.wanted_of(peer, seqs))
 
-    def read_needed(self, seq: int) -> list[ArticleRef]:
-        """Read the feed log record with the sequence number `seq`, and return its `ArticleRef` in a one-item list.
+    def read_needed(self, seqs: Iterable[int]) -> list[ArticleRef]:
+        """Read references to the articles with the sequence numbers `seqs`. Neighboring records share a read.
 
-        The list is empty if no peer needs that article, or if the record is corrupt.
+        Articles that no peer needs are skipped, and so are corrupt records.
         """
-        return self._files.tokens([(seq >> SEGMENT_BITS, [seq & SLOT_MASK])]) if self.is_needed(seq) else []
+        needed = sorted(filter(self.is_needed, seqs))
+        blocks = [list(block) for _, block in groupby(needed, lambda seq: seq // INDEX_STEP)]
+        return self._files.tokens([(block[0] >> SEGMENT_BITS, [seq & SLOT_MASK for seq in block]) for block in blocks])
 
     def read_oldest(self, start: int, limit: int) -> tuple[list[ArticleRef], int]:
         """Read references to up to `limit` articles that some peer still needs, oldest first.
