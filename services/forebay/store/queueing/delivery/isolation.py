@@ -16,8 +16,7 @@ Nothing is stored: after a restart, one more death renews the suspicion, and no 
 import heapq
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from itertools import islice
-from itertools import groupby
+from itertools import groupby, islice
 from math import inf
 
 from forebay.store.backing.protocol import set_deliveries
