@@ -248,6 +248,9 @@ def test_backfill_fills_a_column_that_has_underscores_in_place_of_letters(table)
     table.archive("--schema", "Temp_rature INT FROM `Température`")  # what 0.12.0 stored for the schema below
     table.backfill("--schema", "Température INT")
     assert table.rows("Temp_rature") == [(20,)]
+    table.publish({"n": 2, "temp": 21})
+    table.archive("--schema", "Température INT FROM `Température` OR temp")
+    assert sorted(table.rows("Temp_rature")) == [(20,), (21,)]
 
 
 def test_run_with_only_a_new_column_gives_no_warning(renamed, caplog):
