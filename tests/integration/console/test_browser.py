@@ -298,7 +298,7 @@ async def test_purge_requires_the_queue_name_and_spares_later_messages(page, sto
     await page.locator("#confirm").fill("tenant-0002")
     await button(page, "Purge").click()
     await expect(page.locator("#notice")).to_have_text("Purged: 1.")
-    assert [each.message.body for each in (await store.get("tenant-0002")).deliveries] == [b"after the count"]
+    assert [each.message.body for each in await store.get("tenant-0002")] == [b"after the count"]
 
 
 async def test_console_replay_requeues_dead_letters_and_leaves_other_messages(page, store):

@@ -440,3 +440,12 @@ async def test_oldest_time_moves_on_while_a_backlog_is_on_disk(queues):
     assert age(queues) == 20
     await settle()
     assert age(queues) == 10
+
+
+async def test_deletion_without_a_selector_spares_what_arrived_after_its_ends(queues):
+    await queues.open(jobs(**PLAIN))
+    await send(queues, "a1 a2")
+    ends = (await queues.jobs.find(pb.FindRequest(queue="jobs"), 1)).ends
+    await send(queues, "b1")
+    assert await delete(queues, ends=ends) == (2, 0)
+    assert await find(queues) == "b1"
