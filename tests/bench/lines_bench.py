@@ -51,6 +51,8 @@ async def main(directory: Path) -> bool:
                 ),
             }
             conduit, store = (await in_turns(sides, 3)).values()
+            async with node.client() as client:
+                assert (await client.subscription("archive")).samples == 3 * (LINES + 2)
         finally:
             await node.close()
     print(f"lines conduit_ns={conduit:.0f} store_ns={store:.0f} ratio={conduit / store:.2f}")

@@ -26,6 +26,12 @@ class PublishResult(NamedTuple):
     """Whether the batch was resent after a lost connection. In that case its samples may have been published twice."""
 
 
+class InvalidBatchError(ValueError):
+    """The node refused a batch, or its rest if a peer with a smaller size limit joined while it waited. Internal."""
+
+    accepted = 0
+
+
 def is_invalid(result: PublishResult) -> bool:
     """Return whether the node refused samples for a reason other than a full send window, such as their size."""
     return result.refused > 0 and result.reason != "WINDOW_FULL"
@@ -34,7 +40,9 @@ def is_invalid(result: PublishResult) -> bool:
 def resolve(outcome: asyncio.Future[PublishResult], result: PublishResult) -> None:
     """Complete the future of a `send` call, with a `ValueError` if its batch is invalid."""
     if is_invalid(result):
-        outcome.set_exception(ValueError(result.problem))
+        error = InvalidBatchError(result.problem)
+        error.accepted = result.accepted
+        outcome.set_exception(error)
         outcome.exception()  # Marks it as retrieved. If nobody awaits the future, `drained` reports the samples.
     else:
         outcome.set_result(result)

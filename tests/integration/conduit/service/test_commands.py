@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import sys
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from types import SimpleNamespace
@@ -23,6 +24,7 @@ from forebay.protocols.conduit.unmatched import UNREAD
 from integration.conduit.service.waiting import collect, numbered, wait_for_declaration, wait_for_recovery
 from support.common.commands import run_command
 from support.common.direct import insecure_channel
+from support.common.environment import FOREBAY
 from support.common.eventually import eventually
 from support.conduit.command_options import PUB, SUB
 
@@ -189,3 +191,16 @@ async def test_console_says_whether_a_subscriber_took_the_sample(press, attach):
         assert await console.publish(call) == "No subscriber of /a took the sample."
         await (await attach(press)).subscribe("/a")
         assert await console.publish(call) == "Published the sample to the subscribers of /a."
+
+
+async def test_pub_sends_a_lone_line_while_its_pipe_stays_open(press, attach):
+    subscription = await (await attach(press)).subscribe("/a")
+    words = "conduit", "pub", "/a", "--lines", "--file", "-", "--address", press.address
+    pub = await asyncio.create_subprocess_exec(sys.executable, FOREBAY, *words, stdin=asyncio.subprocess.PIPE)
+    try:
+        for line in b"first", b"second":
+            pub.stdin.write(line + b"\n")
+            assert list((await anext(subscription)).samples) == [line]
+    finally:
+        pub.stdin.close()
+        assert await pub.wait() == 0
