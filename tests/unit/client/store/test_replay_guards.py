@@ -212,7 +212,22 @@ async def test_cancelled_replay_deletes_exactly_the_confirmed_letters(store, mon
     store.publish = publish
     replaying = asyncio.create_task(replay(store, 3))
     await asyncio.wait([replaying])
+    assert replaying.cancelled()
     assert store.bodies == [b"c"]
+
+
+async def test_cancelled_replay_waits_for_the_copies_in_flight(store):
+    async def publish(message):
+        if message.body == b"c":
+            replaying.cancel()
+            for _ in range(10):
+                await asyncio.sleep(0)
+
+    store.publish = publish
+    replaying = asyncio.create_task(replay(store, 3))
+    await asyncio.wait([replaying])
+    assert replaying.cancelled()
+    assert store.bodies == []
 
 
 async def test_no_letter_overtakes_the_first_of_its_route(store):
