@@ -12,7 +12,7 @@ from decimal import Decimal
 import pytest
 
 from forebay.cli.status.report import DEFAULT_ADDRESSES, summarize
-from forebay.client import NotStoredError, Publisher, Store, make_message
+from forebay.client import Message, NotStoredError, Publisher, Store, make_message
 from forebay.client.store import selection
 from forebay.pb.config.v1 import config_pb2
 from support.common.commands import run_command
@@ -107,17 +107,17 @@ async def letters_with_own_keys(broker, count):
 @pytest.mark.usefixtures("orders")
 async def test_replay_does_not_wait_for_each_routing_key(shared_store, broker, monkeypatch):
     keys = await letters_with_own_keys(broker, 600)
-    publish, confirmed, confirmed_before = Publisher.publish, [], []
+    submit, confirmed_before = Publisher._submit, []
 
-    async def counting(self, message):
-        confirmed_before.append(len(confirmed))
-        confirmed.append(await publish(self, message))
+    def counting(publisher, single):
+        confirmed_before.append(publisher.counts.confirmed)
+        submit(publisher, single)
 
-    monkeypatch.setattr(Publisher, "publish", counting)
+    monkeypatch.setattr(Publisher, "_submit", counting)
     async with Store.connect(shared_store.address) as store:
         await store.replay("letters")
     assert bodies(broker, "orders") == keys
-    assert len(set(confirmed_before)) < 100
+    assert 1 < len(set(confirmed_before)) < 100
 
 
 @pytest.mark.usefixtures("orders")
@@ -140,15 +140,14 @@ async def test_an_overtaken_dead_letter_keeps_its_place_and_its_deliveries(foreb
 
 async def test_interrupted_replay_neither_loses_nor_duplicates_dead_letters(shared_store, broker, monkeypatch):
     await dead_letter(broker, 20)
-    publish = Publisher.publish
+    submit = Publisher._submit
 
-    async def interrupted(publisher, message):
-        outcome = await publish(publisher, message)
-        if message.body == b"5":
+    def interrupted(publisher, single):
+        submit(publisher, single)
+        if Message.FromString(single.content).body == b"5":
             running.cancel()
-        return outcome
 
-    monkeypatch.setattr(Publisher, "publish", interrupted)
+    monkeypatch.setattr(Publisher, "_submit", interrupted)
     monkeypatch.setattr(selection, "INTERRUPT_SECONDS", 60)
     async with Store.connect(shared_store.address) as store:
         running = asyncio.create_task(store.replay("failed"))

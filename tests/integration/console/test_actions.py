@@ -98,16 +98,16 @@ async def test_dead_letters_of_a_removed_queue_are_replayed_to_another(call, sto
 
 
 async def test_a_restart_during_a_replay_duplicates_nothing(server, call, store, monkeypatch):
-    async def republish_and_restart(publisher, message):
-        monkeypatch.setattr(Publisher, "publish", republish)
-        await republish(publisher, message)
+    async def republish_and_restart(*arguments):
+        monkeypatch.setattr(Publisher, "_publish_each", republish)
+        await republish(*arguments)
         await server.kill()
         await server.start()
 
     for body in (b"a", b"b"):
         await dead_letter(store, body, "jobs")
-    republish = Publisher.publish
-    monkeypatch.setattr(Publisher, "publish", republish_and_restart)
+    republish = Publisher._publish_each
+    monkeypatch.setattr(Publisher, "_publish_each", republish_and_restart)
     assert (await selected_messages.replay(call)).startswith("Replayed: 2.")
     assert await contents(store, "jobs") == [(b"a", 0), (b"b", 0)]
     assert await contents(store, "dead") == []
@@ -137,21 +137,17 @@ async def test_a_search_that_runs_out_of_time_continues_on_the_next_page(call, s
 
 
 async def test_replay_publishes_in_batches_and_keeps_the_order(call, store, monkeypatch):
-    async def count_and_publish(publisher, message):
-        nonlocal in_flight, most
-        in_flight += 1
-        most = max(most, in_flight)
-        await publish(publisher, message)
-        in_flight -= 1
+    async def count_and_publish(publisher, copies, *arguments):
+        sizes.append(len(copies))
+        await publish(publisher, copies, *arguments)
 
     bodies = [b"%d" % number for number in range(20)]
     for body in bodies:
         await dead_letter(store, body, "jobs")
-    in_flight = most = 0
-    publish = Publisher.publish
-    monkeypatch.setattr(Publisher, "publish", count_and_publish)
+    sizes, publish = [], Publisher._publish_each
+    monkeypatch.setattr(Publisher, "_publish_each", count_and_publish)
     assert await selected_messages.replay(call) == "Replayed: 20."
-    assert most > 1
+    assert max(sizes) > 1
     assert await contents(store, "jobs") == [(body, 0) for body in bodies]
 
 
