@@ -176,3 +176,13 @@ async def test_positions_of_a_deleted_subscription_do_not_apply_to_the_new_one(n
         await acknowledge(consumer, 2)
         await consumer.ack(old)  # A real node refuses it.
     assert node.acknowledged == [1, 4, 2, "closed"]
+
+
+async def test_iteration_returns_each_delivery_once_and_none_after_its_end(node):
+    async with Consumer(node, "archive") as consumer:
+        node.send("second")
+        assert [(await anext(consumer)).position for _ in range(7)] == [1, 2, 3, 4, 5, 1, 2]
+    assert [delivery async for delivery in consumer] == []
+    async with Consumer(FakeNode(), "archive") as consumer:
+        consumer.stop()
+        assert [delivery async for delivery in consumer] == []
