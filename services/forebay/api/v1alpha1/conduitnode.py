@@ -391,7 +391,9 @@ class ConduitNodeSpec(ServiceSpec):
     `standard` is 14 bits, as in all zhe implementations. `long` is 28 bits, for networks with long delays; peers that
     do not also use `long` are refused.
     """
-    conduits: Annotated[Items[Conduit], Field(min_length=1, max_length=MAX_CONDUITS)] = (Conduit(), Conduit())
+    conduits: Annotated[Items[Conduit], Field(min_length=1, max_length=MAX_CONDUITS)] = Field(
+        default_factory=lambda: (Conduit(), Conduit())
+    )
     """Settings of the conduits (ordered streams of samples) that send to all peers, numbered from 0.
 
     Each publisher selects one. Each conduit has its own send window, so congestion on one does not block another. All
