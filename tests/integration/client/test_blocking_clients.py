@@ -183,6 +183,31 @@ def test_end_of_a_process_raises_a_loss_unless_another_exception_is_on_its_way(s
         run()
 
 
+UNCLOSED_CHILD = """
+import multiprocessing, sys, time
+from forebay.client.sync import SyncProcess
+
+def handle(_thread, message):
+    time.sleep(0.1)
+    print(message.body.decode(), flush=True)
+
+def work():
+    process = SyncProcess(sys.argv[1], "child")
+    process.thread("child-worker", handle)
+    sender = process.thread("child-sender")
+    for body in b"1", b"2", b"3":
+        sender.send("child-worker", "job", body)
+
+multiprocessing.get_context("fork").Process(target=work).start()
+"""
+
+
+@pytest.mark.slow
+def test_child_process_finishes_the_messages_of_a_router_process_that_it_did_not_close(services):
+    command = [sys.executable, "-c", UNCLOSED_CHILD, services.address_of("Router")]
+    assert subprocess.check_output(command, timeout=120).split() == [b"1", b"2", b"3"]
+
+
 def test_exit_in_a_handler_ends_only_its_thread(services):
     process = services.router()
     quitter, caller = process.thread("quitter", lambda *_: sys.exit(3), on_error="stop"), process.thread("survivor")

@@ -4,8 +4,10 @@ Any other thread can call it and wait for the result.
 """
 
 import asyncio
+import atexit
 import math
 import os
+import sys
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
@@ -43,6 +45,13 @@ class BackgroundLoop:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._pid = 0
         self._inbox: Inbox
+        self._exit_hooks: dict[Callable[[], None], int] = {}
+        """The ID of the process that registered each hook."""
+
+    def at_exit(self, hook: Callable[[], None]) -> Callable[[], None]:
+        """Like `atexit.register`, but also for a fork of `multiprocessing`, which discards the hooks it inherits."""
+        self._exit_hooks[hook] = os.getpid()
+        return atexit.register(hook)
 
     def get(self) -> asyncio.AbstractEventLoop:
         """Return the background event loop, starting it if necessary.
@@ -57,6 +66,9 @@ class BackgroundLoop:
                     threading.Thread(target=loop.run_forever, name="forebay-client", daemon=True).start()
                     self._inbox = Inbox(loop)
                     self._loop = loop
+                    if (processes := sys.modules.get("multiprocessing.process")) and processes.parent_process():
+                        for hook in [hook for hook, pid in self._exit_hooks.items() if pid != self._pid]:
+                            atexit.register(hook)
         check_not_forked(self._pid)
         return self._loop
 

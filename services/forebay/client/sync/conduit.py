@@ -1,7 +1,6 @@
 """The blocking client for the conduit service."""
 
 import asyncio
-import atexit
 import math
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future
@@ -177,7 +176,7 @@ class SyncDurableConsumer(SyncHandle[Consumer]):
         LOOP.run(partial(_release, self._client, self._target), None)
 
 
-@atexit.register
+@LOOP.at_exit
 def _flush_consumers() -> None:
     """At program exit, send the gathered acknowledgements of the consumers that were not closed."""
     with suppress(ClientError):  # A forked process cannot send them, and they belong to its parent.

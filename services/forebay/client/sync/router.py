@@ -1,7 +1,6 @@
 """The blocking client for the router service."""
 
 import asyncio
-import atexit
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Sequence
@@ -359,7 +358,7 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         return ""
 
 
-@atexit.register
+@LOOP.at_exit
 def _close_processes() -> None:
     """At program exit, try to deliver the pending messages of Router processes that were never closed."""
     for process in list(_OPEN_PROCESSES):

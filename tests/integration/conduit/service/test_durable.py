@@ -142,19 +142,31 @@ async def test_blocking_consumer_returns_nothing_of_its_backlog_after_its_end(pr
 
 
 BLOCKING_CONSUMER = """
-import os, sys
+import multiprocessing, os, sys
 from forebay.client.conduitservice import consumer
 from forebay.client.sync import SyncConduitClient
 
 consumer.GATHER_SECONDS = 600
-archive = SyncConduitClient(sys.argv[1]).consume("archive")
-for _ in range(3):
-    archive.ack(archive.receive())
+
+def consume():
+    archive = SyncConduitClient(sys.argv[1]).consume("archive")
+    for _ in range(3):
+        archive.ack(archive.receive())
+    return archive
+
 """
 
 
 @pytest.mark.usefixtures("five_deliveries")
-@pytest.mark.parametrize(("ending", "left"), [("", 2), ("os._exit(0)", 4), ("archive.flush(); os._exit(0)", 2)])
+@pytest.mark.parametrize(
+    ("ending", "left"),
+    [
+        ("consume()", 2),
+        ("multiprocessing.get_context('fork').Process(target=consume).start()", 2),
+        ("consume(); os._exit(0)", 4),
+        ("consume().flush(); os._exit(0)", 2),
+    ],
+)
 async def test_only_a_crash_repeats_the_samples_of_gathered_acknowledgements(client, press, ending, left):
     async def is_free():
         return not (await client.subscription("archive")).consumed
