@@ -1,9 +1,10 @@
 """A command or console action that fails does not look like a success or an empty result."""
 
 import asyncio
+import json
 import os
 import sys
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from types import SimpleNamespace
 
@@ -204,3 +205,31 @@ async def test_pub_sends_a_lone_line_while_its_pipe_stays_open(press, attach):
     finally:
         pub.stdin.close()
         assert await pub.wait() == 0
+
+
+async def test_pub_shows_its_progress_on_a_terminal_and_then_erases_it(press, attach, request):
+    await (await attach(press)).subscribe("/a")
+    screen, terminal = os.openpty()
+    request.addfinalizer(lambda: (os.close(screen), os.close(terminal)))
+    os.set_blocking(screen, False)
+    shown = bytearray()
+
+    def ends_with(text):
+        with suppress(BlockingIOError):
+            shown.extend(os.read(screen, 1 << 16))
+        return shown.endswith(b"\x1b[K" + text + b"\r")
+
+    words = "conduit", "pub", "/a", "--lines", "--file", "-", "--address", press.address, "--output", "json"
+    pipe = asyncio.subprocess.PIPE
+    pub = await asyncio.create_subprocess_exec(
+        sys.executable, FOREBAY, *words, stdin=pipe, stdout=pipe, stderr=terminal
+    )
+    try:
+        for text in b"2 accepted", b"4 accepted":
+            pub.stdin.write(b"a\nb\n")
+            await eventually(lambda text=text: ends_with(text))
+    finally:
+        out, _ = await pub.communicate(b"")
+    assert json.loads(out)["accepted"] == 4
+    await eventually(lambda: ends_with(b""))
+    assert b"\n" not in shown
