@@ -27,8 +27,8 @@ from forebay.client.main_import import check_may_receive
 from forebay.client.retrying import StreamRetry
 from forebay.common.cancellation import clean_up, detach
 from forebay.common.clock import SystemClock
-from forebay.common.ending import hand_over
-from forebay.common.errors import ServiceError
+from forebay.common.ending import HANDOVER_SECONDS
+from forebay.common.errors import ForebayError, ServiceError
 from forebay.common.grpc.cancellation import cancel_requests, cancellable, failed, raise_if_interrupted
 from forebay.common.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.common.grpc.status import from_rpc_error
@@ -116,6 +116,9 @@ class Consumer:
         """The highest position whose acknowledgement was gathered, and the highest that the node has confirmed."""
         self._gathers_until = -math.inf
         self._sending: asyncio.Future[None] | None = None
+        self._is_ending = False
+        self._starved = asyncio.Event()
+        """Set while the consumer waits for the node, whose prefetch limit may need the gathered acknowledgements."""
 
     async def __aenter__(self) -> Self:
         """Open the stream. Raises `ServiceError` if the subscription does not exist or has a consumer."""
@@ -163,13 +166,19 @@ class Consumer:
             await clean_up(asyncio.gather(*tasks, return_exceptions=True))
 
     async def _hand_over(self) -> None:
-        """Try for a few seconds to send the gathered acknowledgements."""
+        """Try for a few seconds to send the gathered acknowledgements, and gather no more."""
+        self._is_ending = True
+        problem = "the consumer ended before the node had answered"
         try:
-            await hand_over(self.flush())
+            with suppress(TimeoutError):
+                async with asyncio.timeout(HANDOVER_SECONDS):
+                    await self.flush()
+        except ForebayError as error:
+            problem = str(error)
         finally:
             if self._acknowledged > self._confirmed:
-                log.warning("acknowledged samples may be delivered again", subscription=self._request.name)
-            self._acknowledged, self._gathers_until = 0, -math.inf
+                name, self._acknowledged = self._request.name, 0
+                log.warning("acknowledged samples may be delivered again", subscription=name, problem=problem)
 
     def __aiter__(self) -> Self:
         return self
@@ -218,10 +227,10 @@ class Consumer:
         return deliveries
 
     async def ack(self, delivery: DurableDelivery, count: int | None = None) -> None:
-        """Acknowledge a delivery and all earlier ones, and wait until the node has deleted them.
+        """Acknowledge a delivery and all earlier ones, so that the node deletes them.
 
-        If later deliveries have already arrived, only one call in 50 ms waits. The others return at once, and are sent
-        together within 0.1 s, or when the consumer closes. `flush` waits for them.
+        The call waits for the node, unless later deliveries have already arrived and the node has confirmed an
+        acknowledgement in the last 50 ms. The acknowledgement is then sent within 0.1 s, and `flush` waits for it.
 
         Args:
             delivery: The last delivery that has been processed.
@@ -243,7 +252,7 @@ class Consumer:
     def _may_gather(self, delivery: DurableDelivery) -> bool:
         """Return whether the acknowledgement of `delivery` need not wait. Any thread may call this."""
         has_backlog = delivery.incarnation == self.incarnation and delivery.last_position < self._position
-        return has_backlog and self._open and time.monotonic() < self._gathers_until
+        return has_backlog and not self._is_ending and time.monotonic() < self._gathers_until
 
     def _gather(self, incarnation: str, position: int) -> None:
         if incarnation == self.incarnation:
@@ -263,8 +272,10 @@ class Consumer:
     async def _send_gathered(self) -> None:
         """Send the gathered acknowledgements if no `ack` does. After a failure, the next `ack` waits, and raises."""
         while self._acknowledged > self._confirmed:
-            if (seconds := self._gathers_until + GATHER_SECONDS - time.monotonic()) > 0:
-                await asyncio.sleep(seconds)
+            seconds = self._gathers_until + GATHER_SECONDS - time.monotonic()
+            if seconds > 0 and not self._starved.is_set():
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(self._starved.wait(), seconds)
             else:
                 await self.flush()
 
@@ -278,6 +289,7 @@ class Consumer:
         while self._open and not self._stopped and not self._waiting:
             # A task of its own, because cancelling a read would end the stream.
             if self._reading is None:
+                self._starved.set()
                 self._reading = asyncio.ensure_future(self._retry("consuming", self._receive))
             reading = self._reading
             await asyncio.wait([reading])
@@ -333,3 +345,4 @@ class Consumer:
                     )
                 )
                 self._position = position + len(samples) - 1
+                self._starved.clear()

@@ -7,10 +7,9 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from forebay.client.conduitservice import ServiceError
+from forebay.client.conduitservice import ConduitClient, ServiceError
 from forebay.client.conduitservice import consumer as module
 from forebay.client.conduitservice.consumer import Consumer, DurableDelivery
-from forebay.common.ending import hand_over
 from forebay.common.grpc.cancellation import failed
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from support.common.eventually import eventually
@@ -161,7 +160,7 @@ async def test_failed_flush_raises_and_forgets_no_acknowledgement(node):
 
 
 async def test_closing_gives_up_on_a_silent_node_and_warns(node, monkeypatch, caplog):
-    monkeypatch.setattr(module, "hand_over", partial(hand_over, seconds=0.001))
+    monkeypatch.setattr(module, "HANDOVER_SECONDS", 0.001)
     async with Consumer(node, "archive") as consumer:
         await acknowledge(consumer, 3)
         node.answers.clear()
@@ -169,9 +168,45 @@ async def test_closing_gives_up_on_a_silent_node_and_warns(node, monkeypatch, ca
     assert "may be delivered again: subscription='archive'" in caplog.text
 
 
-async def test_positions_of_a_deleted_subscription_do_not_apply_to_the_new_one(node):
+async def test_closing_names_the_error_that_kept_acknowledgements_from_the_node(node, caplog):
+    async with Consumer(node, "archive", timeout=0) as consumer:
+        await acknowledge(consumer, 3)
+        node.failures.append(failed("the connection was lost"))
+    assert "the connection was lost" in caplog.text
+
+
+async def test_client_that_closes_before_its_consumer_sends_the_acknowledgements_and_ends_the_gathering(node):
+    client = ConduitClient(AsyncMock())
+    client._stub, client._pods = lambda: node, AsyncMock(__bool__=lambda _: False)
+    async with client.consume("archive") as consumer:
+        fourth, _ = await acknowledge(consumer, 3)
+        await client.close()
+        assert node.acknowledged == [1, 3]
+        await consumer.ack(fourth)
+        assert node.acknowledged == [1, 3, 4]
+
+
+@pytest.mark.parametrize("reads_first", [False, True])
+async def test_acknowledgements_are_not_held_back_while_the_consumer_waits_for_the_node(node, reads_first):
+    """At its prefetch limit, the node sends nothing until it gets them."""
     async with Consumer(node, "archive") as consumer:
+        second, *_ = await acknowledge(consumer, 1)
+        reading = asyncio.ensure_future(consumer.read())
+        if reads_first:
+            await asyncio.sleep(0)
+        await consumer.ack(second)
+        await eventually(lambda: node.acknowledged == [1, 2])
+        node.send("second")
+        for delivery in (await reading)[:3]:
+            await consumer.ack(delivery)
+            await asyncio.sleep(0)
+        assert node.acknowledged == [1, 2]
+
+
+async def test_positions_of_a_deleted_subscription_do_not_apply_to_the_new_one(node):
+    async with Consumer(node, "archive", timeout=0) as consumer:
         old, _ = await acknowledge(consumer, 3)
+        node.failures.append(failed("the subscription was created again"))
         node.send("second")
         await acknowledge(consumer, 2)
         await consumer.ack(old)  # A real node refuses it.
