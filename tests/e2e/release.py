@@ -50,7 +50,7 @@ class Release:
         names = {self.name, *self.namespaces}
         self.cluster("delete", "namespace", *names, "--ignore-not-found", f"--wait={wait}", within=330)
 
-    def install(self, commit: str = "", *, wait: bool = True, **values: object) -> None:
+    def install(self, commit: str = "", *, wait: bool = True, spark_image: str = "", **values: object) -> None:
         """Install or upgrade to the current version, or to that of a commit. By default, wait for the operator."""
         suffix = f"-{commit}" if commit else ""
         self.image = IMAGE + suffix
@@ -58,7 +58,7 @@ class Release:
             "namespaces": self.namespaces,
             "crds": {"enabled": False},
             "image": image_values(self.image),
-            "spark": {"image": image_values(SPARK_IMAGE + suffix)},
+            "spark": {"image": image_values(spark_image or SPARK_IMAGE + suffix)},
             "service": {"resources": CPU_REQUEST},
         }
         # The validation takes seconds, and integration/chart has a stricter one.

@@ -169,11 +169,16 @@ async def test_upgrade_under_traffic_loses_no_confirmed_message_and_publishes_no
         until_archived(team, clients)
 
         install_crds(old.cluster.kubeconfig)
-        old.install(wait=False)
+        # The Spark image follows later, so that the start of a JVM takes no CPU time from the rollout.
+        old.install(wait=False, spark_image=f"{SPARK_IMAGE}-{COMMITS[LAST_RELEASE]}")
         order, fewest = until_rolled(broker, before)
         until_in_sync(broker)
         wait_for_traffic(clients)
         until_archived(team, clients)
+        assert until_archiving(team, "audit") == run, "the old job continues with the new Store"
+        old.assert_no_logged_errors()
+
+        old.install(wait=False)
         run = until_archiving(team, "audit", other_than=run)  # The operator has replaced the old image.
         wait_for_traffic(clients)
         for client in clients.values():
