@@ -164,7 +164,7 @@ class Channel:
             self._body(b"")
 
     def _out_of_memory(self) -> None:
-        problem = "the store is out of memory: republish the unconfirmed messages, or raise its spec.memory.limit"
+        problem = "the store is out of memory and has not confirmed all messages: raise its spec.memory.limit"
         self._fail(AmqpError(Code.CONNECTION_FORCED, problem, "MEMORY_EXHAUSTED"))
 
     def _body(self, payload: bytes) -> None:

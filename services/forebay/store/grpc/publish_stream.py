@@ -182,10 +182,10 @@ class PublishStream:
 
 def shutting_down() -> UnavailableError:
     """Return the error for a publisher whose call is ended by shutdown."""
-    return UnavailableError("the store is shutting down: republish the unconfirmed messages", retry_after=RETRY_SECONDS)
+    return UnavailableError("the store is shutting down and confirms no more messages", retry_after=RETRY_SECONDS)
 
 
 def out_of_memory() -> UnavailableError:
     """Return the error for a publisher whose call is ended to free memory."""
-    problem = "the store is out of memory: republish the unconfirmed messages, or raise its spec.memory.limit"
+    problem = "the store is out of memory and has not confirmed all messages: raise its spec.memory.limit"
     return UnavailableError(problem, reason="MEMORY_EXHAUSTED", retry_after=SHED_RETRY_SECONDS)

@@ -39,6 +39,6 @@ async def test_request_that_waits_during_an_alarm_is_freed_when_its_stream_is_en
         await eventually(lambda: intake.pinned)
         assert alive
         intake.shed(reading=False)
-        with pytest.raises(UnavailableError, match="out of memory"):
+        with pytest.raises(UnavailableError, match="out of memory and has not confirmed all messages: raise"):
             await responding
         assert not alive

@@ -86,7 +86,7 @@ async def test_held_confirms_do_not_delay_a_shutdown(world):
     source.changed.clear()
     world.primary.context.run(world.primary.service.quiesce)
     assert source.changed.is_set(), "a stream whose client has finished sending has no other reason to wake"
-    with pytest.raises(UnavailableError, match="republish"):
+    with pytest.raises(UnavailableError, match="shutting down and confirms no more messages"):
         source.poll()
 
 

@@ -61,7 +61,7 @@ class HubPublisher:
         """
         problem = self._minimum.problem
         if problem and self._minimum.ended:
-            raise UnavailableError("the store is shutting down: republish the unconfirmed messages", retry_after=0.1)
+            raise UnavailableError("the store is shutting down and confirms no more messages", retry_after=0.1)
         return not problem
 
     def submit(self, messages: Messages, done: Callable[[PendingConfirm], None]) -> PendingConfirm:

@@ -274,7 +274,7 @@ async def _abort(context: Context, error: AioRpcError) -> NoReturn:
 
 
 def _out_of_memory() -> UnavailableError:
-    problem = "the mirror is out of memory: republish the unconfirmed messages, or raise spec.memory.limit of the Store"
+    problem = "the mirror is out of memory and has not confirmed all messages: raise the Store's spec.memory.limit"
     return UnavailableError(problem, reason="MEMORY_EXHAUSTED", retry_after=1.0)
 
 
