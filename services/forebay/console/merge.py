@@ -77,7 +77,8 @@ def _update_health(item: Item) -> None:
     worst = min((found.health for found in item.problems), key=severity, default=item.health)
     if severity(worst) < severity(item.health):
         # A state such as "suspended" or "stalled" is the service's own word for the problem.
-        if item.health in (Health.OK, Health.IDLE) or item.state == "unknown":
+        is_named = item.ref.kind == "StoreQueue" and item.data and worst is not Health.FAILED  # as in `store queues`
+        if not is_named and (item.health in (Health.OK, Health.IDLE) or item.state == "unknown"):
             item.state = "failing" if worst is Health.FAILED else DEGRADED
         item.health = worst
 

@@ -1,11 +1,13 @@
 """How the console shows the status of a Store and its queues."""
 
 import pika
+import pytest
 
 from forebay.cli.store.views import queue_row
 from forebay.console.kinds import messages
 from forebay.console.kinds.queue import queue_item
 from forebay.console.kinds.store import usage
+from forebay.console.merge import _update_health
 from forebay.console.source import Ref
 from forebay.console.watcher import status_problems
 from forebay.pb.config.v1.config_pb2 import GetStatusResponse
@@ -20,6 +22,25 @@ def test_stall_that_the_store_reports_is_the_state_of_its_queue():
     assert queue_item(STORE, pb.QueueStatus(state=pb.QUEUE_STATE_RUNNING, full="make room")).state == "full"
     paused = pb.QueueStatus(state=pb.QUEUE_STATE_RUNNING, full="make room", paused=True)
     assert queue_item(STORE, paused).state == queue_row(paused)[1] == "paused"
+
+
+@pytest.mark.parametrize(
+    ("fields", "state"),
+    [
+        ({"dead_letter_problem": "no target"}, "degraded"),
+        ({"delivery_problem": "too large"}, "degraded"),
+        ({"deduplication_problem": "too many IDs"}, "degraded"),
+        ({"counters": {"dead_letters_dropped": 1}}, "degraded"),
+        ({"dead_letter_problem": "no target", "paused": True}, "paused"),
+        pytest.param({}, "running", id="only a warning"),
+    ],
+)
+def test_queue_with_a_problem_has_the_same_state_as_in_the_command(fields, state):
+    status = pb.QueueStatus(name="orders", state=pb.QUEUE_STATE_RUNNING, **fields)
+    item = queue_item(STORE, status)
+    item.report(Health.WARNING, "Reason", "a problem")
+    _update_health(item)
+    assert (item.state, queue_row(status)[1], item.health) == (state, state, Health.WARNING)
 
 
 def test_usage_includes_the_indexes_and_the_resident_memory():

@@ -99,6 +99,9 @@ def queue_state(status: pb.QueueStatus) -> str:
         return "paused"
     if status.stall or status.full:
         return "stalled" if status.stall else "full"
+    problem = status.dead_letter_problem or status.delivery_problem or status.deduplication_problem
+    if status.state == pb.QUEUE_STATE_RUNNING and (problem or status.counters.dead_letters_dropped):
+        return "degraded"
     is_known = status.state in pb.QueueState.values()
     return pb.QueueState.Name(status.state).removeprefix("QUEUE_STATE_").lower() if is_known else str(status.state)
 

@@ -70,7 +70,7 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
     # Clients of different Stores can declare the same name.
     refer = store.sibling if is_resource(status) else store.part
     ref, state = refer(QUEUE.name, status.resource or status.name), queue_state(status)
-    if status.stall or status.full:
+    if status.stall or status.full or state == "degraded":
         health = Health.WARNING
     elif state == "paused":
         health = Health.IDLE
