@@ -24,6 +24,7 @@ class Field(NamedTuple):
 ENCODING = Field("encoding", "Body encoding", "Use hex for binary data.", choices=("text", "hex"))
 EXPECTED = Field("expected", "The count of the selected messages", required=True)
 ENDS = Field("ends", "The end of the counted messages")
+UID = Field("uid", "The UID of the counted queue")
 BODY = Field("body", "Body", multiline=True)
 
 

@@ -43,6 +43,8 @@ class Counted(NamedTuple):
     note: str = ""
     ends: Sequence[int] = ()
     """The positions at which the queue ended when it was counted. `run` reads them with `Form.ends`."""
+    uid: str = ""
+    """The UID of that queue. One that is created again has another, and uses the same positions."""
 
 
 Outcome = str | Sequence[Section] | Download

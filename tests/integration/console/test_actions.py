@@ -182,6 +182,25 @@ async def test_messages_that_arrive_after_the_count_are_spared(call, store, name
     assert await contents(store, "dead") == [(b"late", 0), (b"later", 0)]
 
 
+@pytest.mark.parametrize(
+    ("name", "fields"), [("purge", {}), ("delete-messages", {"key": "own"}), ("replay", {"to": "jobs"})]
+)
+async def test_queue_that_was_created_again_after_the_count_is_spared(call, store, name, fields):
+    [action] = (each for each in QUEUE.actions if each.name == name)
+    call = call._replace(item=Item(Ref("StoreQueue", "default", "own"), Health.OK, "running"))
+    await store.declare_queue("own")
+    await store.publish("own", b"counted", exchange="")
+    counted = await action.count(call._replace(form=Form(fields)))
+    assert counted.number == 1
+    await store.delete_queue("own")
+    await store.declare_queue("own")
+    await store.publish("own", b"new", exchange="")
+    shown = {"expected": "1", "ends": " ".join(map(str, counted.ends)), "uid": counted.uid}
+    with pytest.raises(ForebayError, match="created again"):
+        await action.run(call._replace(form=Form(fields | shown)))
+    assert await contents(store, "own") == [(b"new", 0)]
+
+
 async def test_replay_spares_a_job_that_fails_after_the_count(call, store):
     async def fail(body):
         await store.publish("dead", body)

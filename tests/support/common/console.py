@@ -39,7 +39,7 @@ class ConsoleClient:
             page = await response.text()
         if response.status != 200:  # It has failed to count the messages.
             return response.status, text_of(page)
-        hidden = dict(re.findall(r'name="(csrf|expected|ends)" value="([^"]+)"', page))
+        hidden = dict(re.findall(r'name="(csrf|expected|ends|uid)" value="([^"]+)"', page))
         async with self.session.post(path, data=hidden | fields) as response:
             return response.status, text_of(await response.text())
 

@@ -15,6 +15,7 @@ from forebay.client.store.trace_events import kind_name, reason_name
 from forebay.common.errors import ForebayError
 from forebay.common.plurals import Count
 from forebay.console.formats import format_time
+from forebay.console.forms import UID
 from forebay.console.kind import Action, Call, Caution, Counted
 from forebay.console.kinds.messages import COUNT, MAX_REPLAY, REPLAY_SECONDS, TO_QUEUE, queue_name
 from forebay.console.kinds.selector_fields import SELECTOR_FIELDS, TRACE_FIELDS, read_selector
@@ -32,13 +33,14 @@ async def count_replayable(call: Call) -> Counted:
     takes_any = bool(call.form.name(TO_QUEUE) or (select and select.failed))
     found, deadline = 0, time.monotonic() + REPLAY_SECONDS
     ends: Sequence[int] = ()
+    uid = await _queue_uid(call)
     async with aclosing(call.session.client(Store).find_steps(queue_name(call.item), select, 0, MAX_COUNT)) as steps:
         async for step in steps:
             ends = step.ends
             found += sum(takes_any or is_dead_letter(each.message) for each in step.deliveries)
             if found > limit or (step.next and (found == limit or time.monotonic() > deadline)):
-                return Counted(min(found, limit), "More may match, which this replay leaves.", ends)
-    return Counted(found, "" if found or takes_any else "To select failed jobs, change the field Among.", ends)
+                return Counted(min(found, limit), "More may match, which this replay leaves.", ends, uid)
+    return Counted(found, "" if found or takes_any else "To select failed jobs, change the field Among.", ends, uid)
 
 
 async def replay(call: Call) -> str:
@@ -46,6 +48,7 @@ async def replay(call: Call) -> str:
     select = read_selector(call.form)
     limit, target = call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY), PublishTarget(queue=call.form.name(TO_QUEUE))
     limit = min(limit, call.form.expected())
+    _check_same_queue(call, await _queue_uid(call))
     steps = call.session.client(Store).replay_steps(queue_name(call.item), select, target, limit, ends=call.form.ends())
     done, skipped, is_complete = await _run(steps, "replay", time.monotonic() + REPLAY_SECONDS)
     warning = f" Not dead letters: {skipped:,}." if skipped else ""
@@ -58,6 +61,7 @@ async def count_deletable(call: Call, ends: Sequence[int] = (), *, everything: b
     """Count the messages before `ends`, by default the queue's present end, that `delete` would delete."""
     store, name = call.session.client(Store), queue_name(call.item)
     select = None if everything else _required_selector(call)
+    uid = await _queue_uid(call)
     if not ends:
         async with aclosing(store.find_steps(name, select, 0, 1)) as search:
             ends = (await anext(search)).ends
@@ -65,7 +69,17 @@ async def count_deletable(call: Call, ends: Sequence[int] = (), *, everything: b
     found, held, is_complete = await _run(steps, "count", time.monotonic() + REPLAY_SECONDS)
     if not is_complete:
         raise ConsoleError(f"the search takes over {REPLAY_SECONDS:g} s", "Use the command `forebay store purge`.")
-    return Counted(found, _describe_held(held).strip(), ends)
+    return Counted(found, _describe_held(held).strip(), ends, uid)
+
+
+async def _queue_uid(call: Call) -> str:
+    return (await call.session.client(Store).queue(queue_name(call.item))).status.uid
+
+
+def _check_same_queue(call: Call, uid: str) -> None:
+    if call.form.text(UID) not in ("", uid):
+        problem = "the queue was deleted and created again after the count, so nothing was changed"
+        raise ConsoleError(problem, "Check the new count, and confirm again.")
 
 
 def _required_selector(call: Call) -> Selector:
@@ -78,7 +92,8 @@ async def delete(call: Call, *, everything: bool = False) -> str:
     """Delete the messages that the user has seen counted. Those that have arrived since stay."""
     deadline = time.monotonic() + REPLAY_SECONDS
     counted = await count_deletable(call, call.form.ends(), everything=everything)
-    call.form.check_count(counted.number)  # A consumer may have returned messages, or the queue may be a new one.
+    _check_same_queue(call, counted.uid)
+    call.form.check_count(counted.number)  # A consumer may have returned messages.
     select = None if everything else _required_selector(call)
     steps = call.session.client(Store).purge_steps(queue_name(call.item), select, ends=counted.ends)
     done, held, is_complete = await _run(steps, "deletion", deadline)
