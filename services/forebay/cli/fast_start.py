@@ -1,45 +1,27 @@
 """Shortens the start of a command, whose CPU time goes mostly to imports."""
 
 import sys
-from collections.abc import Sequence
 from enum import Enum
-from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
-from types import ModuleType
 from typing import Any
 
 from typer.core import TyperArgument, TyperOption
 
 
-class _AllNames:
-    def __contains__(self, name: str) -> bool:
-        return True
-
-
-class _DeferringLoader(SourceFileLoader):
-    def exec_module(self, module: ModuleType) -> None:
-        vars(module)["__lazy_modules__"] = _AllNames()
-        super().exec_module(module)
-
-
-class _DeferringFinder:
-    @staticmethod
-    def find_spec(name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> ModuleSpec | None:
-        # A generated protobuf module imports others only to register their types.
-        if not name.startswith("forebay.") or name.startswith("forebay.pb."):
-            return None
-        spec = PathFinder.find_spec(name, path, target)
-        if spec and type(spec.loader) is SourceFileLoader:
-            spec.loader = _DeferringLoader(name, spec.loader.path)
-        return spec
-
-
 def defer_imports() -> None:
     """Make every import lazy in those of Forebay's modules that are not loaded yet.
 
-    Python's own switch is not used, because it also changes the imports of libraries. Do not call this in a process
-    that runs a service, where an import would delay messages.
+    Do not call this in a process that runs a service, where an import would delay messages.
     """
-    sys.meta_path.insert(0, _DeferringFinder)
+    sys.set_lazy_imports_filter(_may_defer)
+    sys.set_lazy_imports("all")
+
+
+def _may_defer(importer: str | None, *_: object) -> bool:
+    # A refusal also overrides an explicit `lazy import`, with which `concurrent.futures` avoids `multiprocessing`.
+    if importer == "concurrent.futures":
+        return True
+    # Libraries may rely on the side effects of imports, and generated protobuf modules do.
+    return importer is not None and importer.startswith("forebay.") and not importer.startswith("forebay.pb.")
 
 
 class _PlainValues:

@@ -34,6 +34,13 @@ async def test_client_commands_import_no_server_library_and_no_model(tmp_path):
             assert name != "publish" or not modules & {"pydantic", "rich.console"}
 
 
+def test_deferring_spares_libraries_and_generated_modules():
+    code = "from forebay.cli.fast_start import defer_imports; defer_imports(); import forebay.pb.store.v1.store_pb2"
+    modules = imported_by(f"{code}; import asyncio")
+    assert {"asyncio.streams", "google.protobuf.timestamp_pb2"} <= modules
+    assert "multiprocessing" not in modules
+
+
 def test_validate_imports_only_what_checks_the_manifests():
     modules = imported_by(COMMAND, "validate", "-f", CHECKOUT / "examples/store")
     assert "forebay.store.configuration" in modules
