@@ -1,6 +1,7 @@
 """Shortens the start of a command, whose CPU time goes mostly to imports."""
 
 import sys
+from contextlib import suppress
 from enum import Enum
 from typing import Any
 
@@ -29,8 +30,9 @@ class _PlainValues:
 
     @staticmethod
     def coerce(value: Any, param: Any, ctx: Any) -> Any:
-        if _is_final(value, param):
-            return value
+        with suppress(AttributeError):  # A Typer that describes parameters differently converts every value.
+            if _is_final(value, param):
+                return value
         original: Any = super(TyperOption if isinstance(param, TyperOption) else TyperArgument, param)
         return original.get_runtime_param().coerce(value, param=param, ctx=ctx)
 
