@@ -56,6 +56,10 @@ def describe_error(error: Exception) -> ErrorReport:
     """Return the message, remedy and exit status for an exception."""
     if isinstance(error, CliError):
         return ErrorReport(error.message, error.remedy, error.status)
+    if isinstance(error, UnicodeEncodeError) and "\udc80" <= (escape := error.object[error.start]) <= "\udcff":
+        # Python decodes such a byte of an argument in this way. The rest of the text could be a secret.
+        problem = f"an argument or name is not valid UTF-8, because of the byte 0x{os.fsencode(escape).hex()}"
+        return ErrorReport(problem, "Convert it to UTF-8.", USAGE_ERROR)
     return _describe_forebay_error(error) or _describe_os_error(error) or _unexpected(error)
 
 

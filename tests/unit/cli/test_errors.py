@@ -28,6 +28,8 @@ from forebay.common.errors import (
         pytest.param(SettingsError("the data directory is in use"), 1, ["the data directory is in use"], id="settings"),
         pytest.param(FileNotFoundError(2, "No such file", "x.article"), 1, ["x.article: No such file"], id="file"),
         pytest.param(OSError("no more"), 1, ["no more"], id="system"),
+        pytest.param(UnicodeEncodeError("utf-8", "o.\udcff", 2, 3, ""), 2, ["not valid UTF-8", "0xff"], id="argument"),
+        pytest.param(UnicodeEncodeError("ascii", "é", 0, 1, ""), 1, ["unexpected"], id="other-encoding"),
     ],
 )
 def test_each_error_type_maps_to_an_exit_status_and_message(error, status, words):
