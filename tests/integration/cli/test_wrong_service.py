@@ -16,6 +16,7 @@ pytestmark = pytest.mark.slow
 STREAMS = [
     ("Store", "store", "consume", "orders"),
     ("Store", "store", "exchanges"),
+    ("Store", "store", "promote"),
     ("Router", "router", "send", "greeter", "hello"),
     ("ConduitNode", "conduit", "pub", "/a", "sample"),
     ("ConduitNode", "conduit", "sub", "/a"),

@@ -46,6 +46,10 @@ async def test_consume_prints_published_messages_and_removes_them(store):
     assert await bodies(store, "orders") == []
 
 
+async def test_promote_explains_that_it_needs_mirrors(store):
+    assert "is not a Store with mirrors" in (await store("promote", status=2)).err
+
+
 async def test_release_lets_consumers_back_into_a_claimed_queue(store, command):
     async with command.client() as client:
         await client.claim("orders", "nightly")

@@ -2,10 +2,12 @@
 
 from pathlib import Path
 
+from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.cli.output import message_to_dict, print_json, print_table
 from forebay.cli.terminal import echo
 from forebay.client.channels import open_channel, service_errors
+from forebay.common.errors import WRONG_SERVICE, UnimplementedError
 from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.pb.store.v1.mirror_pb2_grpc import MirrorServiceStub
 
@@ -19,6 +21,10 @@ async def promote(accept_data_loss: bool, address: str, tls: Path | None, output
         with service_errors():
             request = pb.PromoteRequest(accept_data_loss=accept_data_loss)
             response = await MirrorServiceStub(channel.get()).Promote(request, timeout=TIMEOUT)
+    except UnimplementedError as error:
+        if error.reason == WRONG_SERVICE:
+            raise
+        raise InputError(f"{address} is not a Store with mirrors", "Only such a Store has a primary.") from None
     finally:
         await channel.close()
     if output is Output.JSON:
