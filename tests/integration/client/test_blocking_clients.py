@@ -20,6 +20,7 @@ from forebay.client import (
     NotFoundError,
     Outcome,
     UnavailableError,
+    make_message,
 )
 from forebay.client.conduitservice import Publisher
 from forebay.client.router import Dropped, NoReplyError, Process, QueueLimits, RegistrationError, UndeliveredError
@@ -206,6 +207,29 @@ multiprocessing.get_context("fork").Process(target=work).start()
 def test_child_process_finishes_the_messages_of_a_router_process_that_it_did_not_close(services):
     command = [sys.executable, "-c", UNCLOSED_CHILD, services.address_of("Router")]
     assert subprocess.check_output(command, timeout=120).split() == [b"1", b"2", b"3"]
+
+
+UNCLOSED_CONSUMER = """
+import multiprocessing, sys
+from forebay.client.sync import SyncStore
+
+def work():
+    global jobs
+    jobs = SyncStore(sys.argv[1]).consume("left-open")
+    for _, job in zip(range(200), jobs):
+        job.ack()
+
+multiprocessing.get_context("fork").Process(target=work).start()
+"""
+
+
+@pytest.mark.slow
+def test_child_process_sends_the_acknowledgements_of_a_consumer_that_it_did_not_close(services):
+    store = services.store()
+    store.declare_queue("left-open")
+    store.publish_many(make_message("left-open", b"job", exchange="") for _ in range(200))
+    subprocess.run([sys.executable, "-c", UNCLOSED_CONSUMER, services.address_of("Store")], timeout=120, check=True)
+    assert store.queue("left-open").status.counters.acked == 200
 
 
 def test_exit_in_a_handler_ends_only_its_thread(services):

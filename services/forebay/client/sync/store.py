@@ -1,7 +1,6 @@
 """The blocking client for the store service."""
 
 import asyncio
-import atexit
 import math
 import sys
 import threading
@@ -132,7 +131,7 @@ class SyncConsumer:
         LOOP.run(self._consumer.close, None)
 
 
-@atexit.register
+@LOOP.at_exit
 def _close_consumers() -> None:
     """At program exit, close the consumers that are still open, so that their last acknowledgements are sent."""
     with suppress(ClientError):  # A forked process cannot close them, and they belong to its parent.
