@@ -201,10 +201,10 @@ async def test_form_keeps_its_input_if_the_console_would_refuse_it(page, install
 
 async def test_focused_link_closes_its_own_connection_after_a_row_has_gone(page, installation):
     async with AsyncExitStack() as stack:
-        consumers = []
-        for _ in range(3):
+        consumers = {}
+        for name in "abc":  # They may reach the Store in another order.
             client = await stack.enter_async_context(Store.connect(installation.address("main")))
-            consumers.append(await stack.enter_async_context(client.consume("tenant-0011")))
+            consumers[name] = await stack.enter_async_context(client.consume("tenant-0011", consumer=name))
         await page.goto("/r/Store/default/main")
         rows = page.locator("#table-connections tbody tr")
         await expect(rows).to_have_count(3)
@@ -213,8 +213,8 @@ async def test_focused_link_closes_its_own_connection_after_a_row_has_gone(page,
         await rows.nth(1).locator("th").scroll_into_view_if_needed()
         await expect(close).to_be_in_viewport(ratio=1)
         await close.focus()
-        connected = [each.peer for each in (await client.queue("tenant-0011")).consumers]
-        await consumers[connected.index(peers[0])].close()
+        names = {each.peer: each.name for each in (await client.queue("tenant-0011")).consumers}
+        await consumers[names[peers[0]]].close()
         await expect(rows).to_have_count(2)
         await page.keyboard.press("Enter")
         await expect(page.locator("h1")).to_have_text("Close connection")
