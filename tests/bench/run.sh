@@ -33,6 +33,7 @@ measure_published() {
   measure conduit_grpc
   measure conduit_acks
   measure lines
+  measure backlog_work
   measure calls
   measure exchanges
   measure idle
