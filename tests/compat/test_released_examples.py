@@ -28,6 +28,8 @@ EXAMPLE_TESTS = [
     "shovel/test_telemetry.py",
 ]
 """The integration tests that run the other examples."""
+NEWER_FEATURES = "concurrent_callers or repeated_item"
+"""Selects the tests of the Go and Node.js publishers, which the release's examples lack."""
 
 
 @pytest.fixture(scope="module")
@@ -73,7 +75,7 @@ def test_pipeline_demo_reconciles_its_counts(tree):
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("file", EXAMPLE_TESTS)
 def test_example_passes_the_tests_of_its_successor(tree, file):
-    options = "--tb=short", "-m", "not long", "-o", "faulthandler_timeout=0"
+    options = "--tb=short", "-m", "not long", "-k", f"not ({NEWER_FEATURES})", "-o", "faulthandler_timeout=0"
     run(tree, sys.executable, "-m", "pytest", *options, f"tests/integration/{file}")
 
 

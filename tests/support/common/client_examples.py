@@ -36,7 +36,8 @@ def build_examples(language: str, scratch: Path) -> Path:
         missing("run tests/support/peers/scripts/install-clients.sh")
     shutil.copytree(CHECKOUT / "protos", scratch / "protos")
     directory = shutil.copytree(CHECKOUT / "examples/clients", scratch / "examples/clients") / language.lower()
-    shutil.copytree(Path(__file__).with_name("callers") / language.lower(), directory, dirs_exist_ok=True)
+    if any(directory.glob("publisher*")):  # The last release's examples are built too, and have none.
+        shutil.copytree(Path(__file__).with_name("callers") / language.lower(), directory, dirs_exist_ok=True)
     for command in BUILD_COMMANDS[language]:
         result = subprocess.run(
             command.split(), cwd=directory, env=ENVIRONMENT, capture_output=True, text=True, check=False
