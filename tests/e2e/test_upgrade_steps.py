@@ -21,6 +21,7 @@ from support.common.environment import CHECKOUT
 from support.common.manual import shell_script
 from support.common.prerequisites import missing
 from support.common.releases import COMMITS, LAST_RELEASE
+from support.common.upgrade_steps import fill_in, step_code
 from support.kube.apiserver import install_crds
 from support.kube.helm_chart import chart_of
 from support.peers import seaweedfs
@@ -156,6 +157,8 @@ def until_upgraded(site: Site) -> None:
 def follow_steps_after_the_chart(site: Site) -> None:
     del site.spec("Outfeed/news")["image"]
     site.apply_manifests()
+    for store in "shop", "main":
+        site.run(fill_in(step_code("maxSessionMessages"), NAME=store))
     until_upgraded(site)
     assert site.stored_specs() == site.specs_of_a_new_installation(), "the last release has stored a former default"
 
