@@ -128,8 +128,10 @@ async def _selected_ids(call: Call) -> list[str]:
 
 async def replay(call: Call) -> str:
     """Requeue a peer's dead letters by their IDs, so that those which arrive meanwhile stay."""
-    ids, client, replayed = await _selected_ids(call), call.session.client(OutfeedClient), 0
+    ids = await _selected_ids(call)
     call.form.check_count(len(ids))
+    client = call.session.client(OutfeedClient)
+    replayed = 0
     for part in batched(ids, IDS_PER_REPLAY, strict=False):
         replayed += await client.replay(call.item.ref.name, *part, reason=call.form.text(REASON))
     return f"Replayed: {replayed:,}."
